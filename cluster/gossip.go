@@ -109,7 +109,7 @@ func startGossip(cfg Config, own meta, log *slog.Logger) (*gossip, error) {
 
 // run keeps trying to contact the peers in [Config.Join] until ctx ends.
 func (g *gossip) run(ctx context.Context, join []string, known func() []string) {
-	g.rejoin(join)
+	g.rejoin(Resolve(ctx, join))
 	t := time.NewTicker(rejoinEvery)
 	defer t.Stop()
 	for {
@@ -117,7 +117,7 @@ func (g *gossip) run(ctx context.Context, join []string, known func() []string) 
 		case <-ctx.Done():
 			return
 		case <-t.C:
-			g.rejoin(append(slices.Clone(join), known()...))
+			g.rejoin(append(Resolve(ctx, join), known()...))
 		}
 	}
 }

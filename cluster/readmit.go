@@ -96,11 +96,12 @@ func neverStored(cfg Config) (bool, error) {
 // askPeers queries all configured peers concurrently. The result removed is true if a peer says that this node has been
 // removed.
 func (c *Cluster) askPeers() (answers []whois, removed bool) {
+	peers := Resolve(context.Background(), c.cfg.Join)
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup
-	for _, peer := range c.cfg.Join {
+	for _, peer := range peers {
 		if peer == c.cfg.Advertise {
 			continue
 		}

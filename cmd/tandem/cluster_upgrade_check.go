@@ -150,7 +150,7 @@ func (o *upgradeOptions) proof(program upgrade.Program, report func(node, text s
 
 // belongsTo returns an error unless a configuration file belongs to a node of the given cluster.
 func belongsTo(file, clusterID string) error {
-	c, err := config.Load(file)
+	c, err := config.Read(file)
 	if err != nil {
 		return err
 	}

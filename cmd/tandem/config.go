@@ -34,7 +34,11 @@ func (a *app) configCheckCommand() *cobra.Command {
 	elsewhere := cmd.Flags().Bool("elsewhere", false, "check only the file, because it is meant for another host")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file := args[0]
-		c, err := config.Load(file)
+		read := config.Load
+		if *elsewhere {
+			read = config.Read
+		}
+		c, err := read(file)
 		if err == nil && !*elsewhere {
 			err = config.In(file, open.Check(c))
 		}

@@ -37,10 +37,10 @@ func (a *app) initCommand() *cobra.Command {
 	}
 	var o initOptions
 	f := cmd.Flags()
-	f.StringSliceVar(&o.nodes, "nodes", []string{"n1=127.0.0.1"}, "NAME=IP of each node, where IP is the host's own address")
+	f.StringSliceVar(&o.nodes, "nodes", []string{"n1=127.0.0.1"}, "NAME=HOST of each node, where HOST is the host's own IP address or DNS name")
 	f.StringSliceVar(&o.service, "service", nil, "NAME=IP: a floating address for each node's calls; no host may have it as its own address")
 	f.StringSliceVar(&o.public, "public", nil, "NAME=IP: the public address of a node that is behind a NAT")
-	f.StringSliceVar(&o.witnesses, "witness", nil, "NAME=IP of each witness, a node that votes but handles no calls; two full nodes need one witness")
+	f.StringSliceVar(&o.witnesses, "witness", nil, "NAME=HOST of each witness, a node that votes but handles no calls; two full nodes need one witness")
 	f.StringSliceVar(&o.zones, "zone", nil, "NAME=ZONE: the room, rack or availability zone of a node; voters are spread over the zones")
 	f.StringVar(&o.Interface, "interface", "", "network interface for the --service addresses (default: the interface whose network contains them)")
 	f.StringVar(&o.Move.Kind, "move", "", "how the --service addresses move: "+strings.Join(config.MovingKinds(), ", ")+" (default: as on the existing nodes, or netlink)")
@@ -84,11 +84,16 @@ func (o *initOptions) read() error {
 		texts []string
 	}{{"--nodes", o.nodes}, {"--witness", o.witnesses}} {
 		for _, text := range list.texts {
-			name, ip, err := namedAddress(list.flag, text)
-			if err != nil {
-				return err
+			name, host, _ := strings.Cut(text, "=")
+			n := setup.Node{Name: name, Witness: list.flag == "--witness"}
+			var err error
+			if n.IP, err = netip.ParseAddr(host); err != nil {
+				n.Host = host
 			}
-			o.Nodes = append(o.Nodes, setup.Node{Name: name, IP: ip, Witness: list.flag == "--witness"})
+			if name == "" || err != nil && !config.IsName(host) {
+				return cli.BadUsage("%s %q must have the form NAME=IP or NAME=DNS-NAME", list.flag, text)
+			}
+			o.Nodes = append(o.Nodes, n)
 		}
 	}
 	for _, text := range o.service {
@@ -153,25 +158,16 @@ func (o *initOptions) readMove() error {
 
 // ofNode parses a flag value of the form NAME=IP, where NAME must be one of the nodes being created.
 func (o *initOptions) ofNode(flag, text string) (*setup.Node, netip.Addr, error) {
-	name, ip, err := namedAddress(flag, text)
-	if err != nil {
-		return nil, ip, err
+	name, host, _ := strings.Cut(text, "=")
+	ip, err := netip.ParseAddr(host)
+	if err != nil || name == "" {
+		return nil, ip, cli.BadUsage("%s %q must have the form NAME=IP", flag, text)
 	}
 	i := slices.IndexFunc(o.Nodes, func(n setup.Node) bool { return n.Name == name })
 	if i < 0 {
 		return nil, ip, cli.BadUsage("%s %s: no node %s in --nodes", flag, text, name)
 	}
 	return &o.Nodes[i], ip, nil
-}
-
-// namedAddress parses a flag value of the form NAME=IP.
-func namedAddress(flag, text string) (string, netip.Addr, error) {
-	name, ip, _ := strings.Cut(text, "=")
-	addr, err := netip.ParseAddr(ip)
-	if err != nil || name == "" {
-		return "", addr, cli.BadUsage("%s %q must have the form NAME=IP", flag, text)
-	}
-	return name, addr, nil
 }
 
 // initialized prints what init has created and what to do next. The token is printed even with --quiet, because it is

@@ -40,7 +40,7 @@ type accountResource = resource[*ledger.Account, client.AccountSettings, client.
 
 func (s *server) accounts() accountResource {
 	return accountResource{
-		server: s, tag: "accounts", roles: []string{client.RoleBilling}, prepare: resolveAccountZone,
+		server: s, tag: "accounts", roles: []string{client.RoleBilling}, prepare: s.resolveAccountZone,
 		status: func(st *fsm.State, a *ledger.Account, out *client.Account) {
 			if view.AccountStatus(st, a, out); a.Type == ledger.Carrier {
 				out.Live = st.Directory.CallsSentTo(a.ID)

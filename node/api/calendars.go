@@ -9,6 +9,6 @@ import (
 
 func (s *server) addCalendars(api huma.API) {
 	resource[*rates.Calendar, client.CalendarSettings, client.Calendar]{
-		server: s, tag: "calendars", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: resolveCalendarZone,
+		server: s, tag: "calendars", roles: []string{client.RoleBilling, client.RoleRouting}, prepare: s.resolveCalendarZone,
 	}.serve(api)
 }

@@ -6,7 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,12 +58,13 @@ type edit struct {
 	next     core.Record
 	named    schema.Fields // the settings of the new object that the request specifies
 	change   fsm.Change
+	whole    bool // the request is a PUT
 	pinned   bool // the new object depends on the old object, which must therefore not have changed
 }
 
 func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], error) {
 	e := x.begin(ctx, in.ID)
-	e.next = x.entity().New(in.ID)
+	e.next, e.whole = x.entity().New(in.ID), true
 	if err := cmp.Or(in.expect(&e.change), x.read(ctx, e, in.Body), problem.WrongSettings(x.settings().InUse(e.next, nil).Check())); err != nil {
 		return nil, err
 	}
@@ -142,10 +145,20 @@ func (x resource[R, S, T]) read(ctx context.Context, e *edit, body []byte) error
 	if err != nil {
 		return problem.BadField("body", "", "%v", err)
 	}
-	if e.named, err = x.settings().InUse(e.next, given).Import(given); err != nil {
+	if e.whole {
+		if err := x.dropReadOnly(given, e.about.ID); err != nil {
+			return err
+		}
+	}
+	settings := given
+	if _, has := given[x.option]; has && x.option != "" && requesterFrom(ctx).tenant() == "" {
+		settings = maps.Clone(given)
+		delete(settings, x.option)
+	}
+	if e.named, err = x.settings().InUse(e.next, settings).Import(settings); err != nil {
 		return problem.WrongSettings(err)
 	}
-	if err := cmp.Or(confineEdit(ctx, e), e.checkWholeURLs(), x.server.checkLevel(e.next), x.server.checkSendsCDRs(ctx, e.next)); err != nil {
+	if err := cmp.Or(confineEdit(ctx, e), e.checkWholeURLs(), e.checkSecrets(given), x.server.checkLevel(e.next), x.server.checkSendsCDRs(ctx, e.next)); err != nil {
 		return err
 	}
 	if x.prepare != nil {
@@ -170,6 +183,30 @@ func (x resource[R, S, T]) read(ctx context.Context, e *edit, body []byte) error
 	sum := sha256.Sum256(request)
 	e.change.Request = core.Hash(sum[:])
 	return err
+}
+
+// dropReadOnly removes the fields that a GET returns besides the settings, so that its response can be the body of a PUT.
+func (x resource[R, S, T]) dropReadOnly(given map[string]any, id string) error {
+	key := x.entity().Key
+	if other, has := given[key]; has && other != id {
+		return problem.BadField("body."+key, problem.Shown(other), "names another object than the path: to copy an object, leave this key out")
+	}
+	for f := range reflect.TypeFor[T]().Fields() {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); !f.Anonymous {
+			delete(given, name)
+		}
+	}
+	return nil
+}
+
+// checkSecrets rejects a secret that looks like an unresolved reference.
+func (e *edit) checkSecrets(given map[string]any) error {
+	for _, f := range e.named {
+		if text, _ := given[f.Name].(string); f.Secret && client.UnresolvedSecret(text) != "" {
+			return problem.BadField("body."+f.Path(), "", "%s", client.UnresolvedSecret(text))
+		}
+	}
+	return nil
 }
 
 // checkWholeURLs rejects a URL that was copied from a list or from the audit trail, where its path is hidden.

@@ -181,7 +181,7 @@ func (s *server) changeOf(ctx context.Context, kind objectfile.Kind, file *objec
 	}
 	switch next := next.(type) {
 	case *directory.Phone:
-		if err := s.sealPassword(next, row.Password); err != nil {
+		if err := s.sealPassword(next, row.Password, false); err != nil {
 			return c, fmt.Errorf("password: %w", err)
 		}
 	case *rates.ExchangeRate:

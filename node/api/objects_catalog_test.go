@@ -11,3 +11,7 @@ import (
 func TestEveryKindIsNeitherOverwrittenNorDeletedInUse(t *testing.T) {
 	api.CheckEveryKind(t, workload.New(1).Setup())
 }
+
+func TestEveryKindTakesBackWhatItShows(t *testing.T) {
+	api.CheckRoundTrips(t, workload.New(1).Setup())
+}

@@ -10,11 +10,13 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
+	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
+	"tandem/node/data/replica"
 	"tandem/node/office/objectfile"
 	"tandem/sip/auth"
 )
@@ -26,6 +28,9 @@ func (s *server) addPhones(api huma.API) {
 	resource[*directory.Phone, client.PhoneSettings, client.Phone]{
 		server: s, tag: "phones", roles: []string{client.RoleOperator, client.RoleRouting, client.RoleBilling},
 		status: view.PhoneStatus, detail: view.PhoneDetail, prepare: s.sealPhone, samePassword: s.samePhonePassword,
+		option: client.AcceptWeakPassword,
+		optionHelp: " With the additional key accept_weak_password set to true, the staff can store a password that is easy to guess, " +
+			"if the account's access_ips allow only fixed addresses.",
 	}.serve(api)
 	s.addObjectFiles(api, "phones", client.PhoneFiles, objectfile.Phones(), client.RoleOperator, client.RoleRouting, client.RoleBilling)
 	resource[*directory.Domain, client.DomainSettings, client.Domain]{
@@ -37,20 +42,35 @@ func (s *server) addPhones(api huma.API) {
 }
 
 func (s *server) sealPhone(p *directory.Phone, given map[string]any) error {
-	if err := s.sealPassword(p, passwordOf(given)); err != nil {
+	mayBeWeak := given[client.AcceptWeakPassword] == true && passwordOf(given) != ""
+	if mayBeWeak && !s.hasFixedSources(p.Account) {
+		return problem.BadField("body."+client.AcceptWeakPassword, "",
+			"needs SS_ACCESS_IP_CHECK, and an account whose access_ips list only addresses or networks up to /24 or IPv6 /48")
+	}
+	if err := s.sealPassword(p, passwordOf(given), mayBeWeak); err != nil {
 		return problem.BadField("body.password", "", "%v", err)
 	}
 	return nil
 }
 
+// hasFixedSources reports whether the devices of an account can register and call only from a few known sites.
+func (s *server) hasFixedSources(account string) (fixed bool) {
+	s.cfg.State.View(func(st *fsm.State) {
+		a := st.Ledger.FindAccount(account)
+		fixed = a != nil && st.Params().CheckAccessIP && len(a.AccessIPs) > 0 &&
+			!slices.ContainsFunc(a.AccessIPs, func(n core.Prefix) bool { return !client.FixedSource(replica.Prefix(n)) })
+	})
+	return fixed
+}
+
 // sealPassword stores the digests of a phone's password for both authentication algorithms, instead of the password. An
 // empty password changes nothing.
-func (s *server) sealPassword(p *directory.Phone, password string) error {
+func (s *server) sealPassword(p *directory.Phone, password string, mayBeWeak bool) error {
 	if password == "" {
 		return nil
 	}
 	user, realm := p.SIPUser(), cmp.Or(p.Domain, s.realm())
-	if why := client.WeakPassword(password, p.Number, user); why != "" {
+	if why := client.WeakPassword(password, p.Number, user); why != "" && !mayBeWeak {
 		return errors.New(why)
 	}
 	p.Secrets = nil

@@ -37,6 +37,8 @@ type resource[R core.Record, S client.Settings, T any] struct {
 	forList func(context.Context) func(*fsm.State, R, *T)
 	// prepare does the work on a changed object that the state machine cannot do, such as encrypting a password.
 	prepare func(r R, given map[string]any) error
+	// option is a key of the body that is no setting. Only the staff may send it, and prepare reads it.
+	option, optionHelp string
 	// samePassword reports whether two versions of an object have the same password, although it was encrypted twice.
 	samePassword func(old, next R) bool
 }
@@ -81,7 +83,8 @@ func (x resource[R, S, T]) serve(api huma.API) {
 		return o
 	}
 	put := op(http.MethodPut, one, "put-%s", "Create one %s, or replace all its settings", x.roles...)
-	put.Description += "An existing object is replaced only if you send If-Match or replace=true. To change single settings, use PATCH."
+	put.Description += "An existing object is replaced only if you send If-Match or replace=true. To change single settings, use PATCH. " +
+		"The body may be the response of a GET: fields that cannot be written are ignored, and omitted secrets stay as they are." + x.optionHelp
 	put.RequestBody = openapi.BodyOf("application/json", api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[S](), true, ""))
 	patch := op(http.MethodPatch, one, "patch-%s", "Change some settings of one %s", x.roles...)
 	patch.RequestBody = openapi.BodyOf("application/merge-patch+json", &huma.Schema{

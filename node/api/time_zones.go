@@ -5,6 +5,7 @@ import (
 	"time"
 	_ "time/tzdata" // embeds all time zones, so that the node does not depend on the host's database
 
+	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
@@ -14,9 +15,13 @@ import (
 
 // resolveCalendarZone replaces a time zone's name with its UTC offsets. The state machine must not use the time zone database,
 // because its version can differ between nodes.
-func resolveCalendarZone(k *rates.Calendar, given map[string]any) (err error) {
+func (s *server) resolveCalendarZone(k *rates.Calendar, given map[string]any) (err error) {
 	if name, _ := given["zone"].(string); name != "" {
 		if k.Zone, err = ZoneOffsets(name, time.Now()); err != nil {
+			if old, exists := s.stored(k).(*rates.Calendar); exists && old.Zone.Name == name {
+				k.Zone = old.Zone // it was given with its own offsets, of which a GET shows only the name
+				return nil
+			}
 			return problem.BadField("body.zone", problem.Shown(name), "%v", err)
 		}
 	}
@@ -29,11 +34,14 @@ var usualZoneName = regexp.MustCompile(`^([A-Z][\w+-]*(/[A-Z][\w+-]*)*|[+-]\d\d:
 
 // resolveAccountZone validates the time zone of an account. If the request sets a zone by name, resolveAccountZone appends the
 // zone's UTC offsets, from which the state machine computes the billing periods.
-func resolveAccountZone(a *ledger.Account, given map[string]any) error {
+func (s *server) resolveAccountZone(a *ledger.Account, given map[string]any) error {
 	if _, err := report.LoadZone(a.TimeZone); err != nil {
 		return problem.BadField("body.time_zone", problem.Shown(a.TimeZone), "%v", err)
 	}
 	if name, _ := given["time_zone"].(string); name != "" {
+		if old, exists := s.stored(a).(*ledger.Account); exists && old.TimeZone == name {
+			return nil // a GET has returned the zone with its offsets
+		}
 		if !usualZoneName.MatchString(name) {
 			return problem.BadField("body.time_zone", problem.Shown(name), "is not a time zone such as Europe/Berlin or +05:30")
 		}
@@ -42,6 +50,12 @@ func resolveAccountZone(a *ledger.Account, given map[string]any) error {
 		}
 	}
 	return nil
+}
+
+// stored returns a copy of the stored version of a record, or nil.
+func (s *server) stored(r core.Record) (old core.Record) {
+	s.cfg.State.View(func(st *fsm.State) { old = st.Record(r.Subject()) })
+	return old
 }
 
 // yearsAhead is the number of future years for which a time zone's clock changes are stored. Setting the zone again

@@ -60,6 +60,9 @@ const minUserPassword = 12
 
 // setPassword stores the hash of a password in u. If the password is too weak, the error names the given field of the request.
 func (s *server) setPassword(u *access.User, field, password string) error {
+	if why := client.UnresolvedSecret(password); why != "" {
+		return problem.BadField(field, "", "%s", why)
+	}
 	if utf8.RuneCountInString(password) < minUserPassword {
 		return problem.BadField(field, "", "must have at least %d characters", minUserPassword)
 	}

@@ -8,6 +8,7 @@ type AuditedChange struct {
 	At       Time          `json:"at" doc:"When the change took effect"`
 	Index    uint64        `json:"index" doc:"Log index at which the change took effect"`
 	By       string        `json:"by" doc:"Name of the token or user that requested the change, or of the node that made it automatically"`
+	Party    string        `json:"party" enum:"staff,tenant" doc:"tenant if a customer, a carrier or a reseller has requested the change; otherwise staff"`
 	Token    string        `json:"token,omitempty" doc:"ID of the token; absent if a node made the change automatically"`
 	From     string        `json:"from,omitempty" doc:"IP address that the request came from"`
 	Reason   string        `json:"reason,omitempty" doc:"Reason given in the X-Tandem-Reason header"`
@@ -19,6 +20,12 @@ type AuditedChange struct {
 	NoUndo   string        `json:"no_undo,omitempty" doc:"Why you cannot undo this change of settings"`
 	Hash     string        `json:"hash" doc:"SHA-256 hash of this change, which includes the hash of the previous change"`
 }
+
+// The values of [AuditedChange.Party].
+const (
+	PartyStaff  = "staff"
+	PartyTenant = "tenant"
+)
 
 // FieldChange is one setting before and after a change.
 type FieldChange struct {

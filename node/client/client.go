@@ -86,6 +86,8 @@ type conn struct {
 	batch   string   // value of [HeaderBatch]; empty outside a batch
 	watcher *Watcher // may be nil
 	plan    *Plan    // if not nil, it receives the changes in place of the nodes
+
+	cautious bool // see [Client.Cautious]
 }
 
 // New returns a client for cfg. It returns an error if cfg has no address or an invalid address.
@@ -119,6 +121,13 @@ func (c *Client) Batch(ctx context.Context, do func(*Client) error) error {
 	err := do(&within)
 	_, _, _ = last.send(ctx, request{method: http.MethodGet, path: "/session"}) // if this fails, the changes still apply, just a moment later
 	return err
+}
+
+// Cautious returns a client whose changes fail with [CodeUnconfirmed] if they have any warning, whatever [Config.Confirm] says.
+func (c *Client) Cautious() *Client {
+	copied := *c
+	copied.cautious = true
+	return &copied
 }
 
 // baseURL converts an address from Config.Addrs to a URL without a trailing slash.
@@ -295,7 +304,9 @@ func (c *conn) do(ctx context.Context, base string, r request) (*http.Response, 
 	if c.cfg.Reason != "" {
 		req.Header.Set(HeaderReason, c.cfg.Reason)
 	}
-	if c.cfg.Confirm {
+	if c.cautious {
+		req.Header.Set(HeaderConfirm, "false")
+	} else if c.cfg.Confirm {
 		req.Header.Set(HeaderConfirm, "true")
 	}
 	if c.batch != "" {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 )
 
 //go:generate go run ./generate
@@ -85,7 +86,11 @@ func (c *Client) PatchObject(ctx context.Context, collection, id string, p Patch
 }
 
 // DeleteObject deletes an object. It fails if the object is in use.
-func (c *Client) DeleteObject(ctx context.Context, collection, id string) (d Done, err error) {
-	_, err = c.remove(ctx, collection+path(id), nil, &d)
+func (c *Client) DeleteObject(ctx context.Context, collection, id string, on ...Condition) (d Done, err error) {
+	r := request{method: http.MethodDelete, path: collection + path(id), key: NewKey()}
+	for _, condition := range on {
+		condition(&r)
+	}
+	_, err = c.exchange(ctx, r, nil, &d)
 	return d, err
 }

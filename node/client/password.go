@@ -3,6 +3,8 @@ package client
 import (
 	"crypto/rand"
 	"math/big"
+	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -25,6 +27,8 @@ func WeakPassword(password string, names ...string) string {
 	}
 	bare := strings.TrimRight(lower, "0123456789!.?-_")
 	switch {
+	case UnresolvedSecret(password) != "":
+		return UnresolvedSecret(password)
 	case len([]rune(password)) < minPassword:
 		return "must have at least 8 characters"
 	case len(different) < minDifferent:
@@ -37,6 +41,27 @@ func WeakPassword(password string, names ...string) string {
 		return "is too common"
 	}
 	return ""
+}
+
+// placeholder matches the references of "tandem apply", and what a shell or a template engine has failed to replace.
+var placeholder = regexp.MustCompile(`^\s*\$\{|\$\{[?A-Za-z_][^}]*\}|^\s*(\$[A-Z]+(_[A-Z0-9]+)*|\$\(.*\)|\$?\{\{.*\}\})\s*$`)
+
+// UnresolvedSecret returns a reason if a password or another secret looks like a reference to a variable or a file, and ""
+// otherwise. Such a text is never stored, because everyone who can read the file that it came from would know the secret.
+func UnresolvedSecret(secret string) string {
+	if placeholder.MatchString(secret) {
+		return "looks like a reference to a variable or a file: enter the secret itself"
+	}
+	return ""
+}
+
+// AcceptWeakPassword is a key in the body of a PUT or PATCH of a phone. If its value is true, the password may be easy to
+// guess, provided that the phone's account accepts only networks for which [FixedSource] holds.
+const AcceptWeakPassword = "accept_weak_password"
+
+// FixedSource reports whether a network is small enough to count as one site: at most a /24, or a /48 in IPv6.
+func FixedSource(network netip.Prefix) bool {
+	return network.Bits() >= 48 || network.Addr().Is4() && network.Bits() >= 24
 }
 
 // isRow reports whether s is a run of consecutive digits, letters or keyboard keys, forwards or backwards.

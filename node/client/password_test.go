@@ -25,3 +25,16 @@ func TestWeakPassword(t *testing.T) {
 		seen[p] = true
 	}
 }
+
+func TestUnresolvedSecret(t *testing.T) {
+	for _, text := range []string{"${SIP_SECRET}", "${?X}", "${file:a b}", "${X", " ${x} ", "pre-${X:-y}-post", "$SIP_SECRET", "$(cat key)", "{{ key }}", "${{ secrets.X }}"} {
+		if UnresolvedSecret(text) == "" || WeakPassword(text) != UnresolvedSecret(text) {
+			t.Errorf("%q is accepted", text)
+		}
+	}
+	for _, text := range []string{"", "$ECRET123", "$uperman", "pa$${7", "a{b}$c", "$2y$10$abc"} {
+		if UnresolvedSecret(text) != "" {
+			t.Errorf("%q is rejected", text)
+		}
+	}
+}

@@ -70,7 +70,7 @@ func Node(file config.Config, version string, log *slog.Logger, fatal func(error
 	if err := Check(file); err != nil {
 		return Options{}, nil, err
 	}
-	o := &Resources{dir: datadir.Of(&file), file: file, log: log}
+	o := &Resources{dir: datadir.Of(&file), file: file, log: log, peers: cluster.Resolve(context.Background(), file.Cluster.Join)}
 	opts, err := o.options(version, fatal)
 	if err != nil {
 		return Options{}, nil, errors.Join(err, o.Close())
@@ -86,6 +86,7 @@ type Resources struct {
 	opened  []func() error          // each closes one resource
 	node    atomic.Pointer[Running] // nil until Attach
 	level   uint16                  // the feature level of the data directory at startup
+	peers   []string                // the addresses of the peers in the configuration file at startup
 	network *transport.Network
 	creds   atomic.Pointer[pki.Credentials] // for connections within the cluster
 	web     atomic.Pointer[tls.Config]      // the API's TLS configuration
@@ -126,7 +127,7 @@ func (o *Resources) levels() format.Levels {
 // members returns the IP addresses of the other cluster members. They come from the configuration file and, once this
 // node has started, also from the cluster's list of peers.
 func (o *Resources) members() (out []netip.Addr) {
-	addrs := slices.Clone(o.file.Cluster.Join)
+	addrs := slices.Clone(o.peers)
 	if n := o.node.Load(); n != nil {
 		for _, p := range n.Cluster.Status().Peers {
 			addrs = append(addrs, p.Addr)
@@ -239,7 +240,7 @@ func (o *Resources) addresses(opts *Options) {
 		opts.Addresses = append(opts.Addresses, own)
 	}
 	opts.Moving = moving(&o.file)
-	for _, a := range append(o.file.Cluster.Join, o.file.Advertise()) {
+	for _, a := range append(slices.Clone(o.peers), o.file.Advertise()) {
 		if ap, err := netip.ParseAddrPort(a); err == nil {
 			opts.Denied = append(opts.Denied, netip.PrefixFrom(ap.Addr(), ap.Addr().BitLen()))
 		}

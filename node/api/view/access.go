@@ -139,7 +139,10 @@ func AuditedChange(a *access.Audited) client.AuditedChange {
 	out := client.AuditedChange{
 		Seq: a.Seq, At: Time(a.At), Index: a.Index, By: a.By.Name, Token: a.By.Token, From: a.By.From, Reason: a.By.Reason,
 		Kind: a.About.Kind.String(), ID: a.About.ID, Action: AuditAction(a), Changes: []client.FieldChange{},
-		Hash: AuditHash(a),
+		Hash: AuditHash(a), Party: client.PartyStaff,
+	}
+	if a.By.Tenant() != "" {
+		out.Party = client.PartyTenant
 	}
 	if a.IsErased() {
 		out.Reason = "the personal data in this entry has been erased"

@@ -60,7 +60,7 @@ func NewDialer(file *config.Config, id datadir.Identity, creds pki.Credentials) 
 // Meet returns the cards of the other nodes that answer. A node of feature level 1 may have no card. It then tells only its
 // generation, and counts as having data.
 func (d *Dialer) Meet(ctx context.Context) []Card {
-	addrs := slices.DeleteFunc(slices.Clone(d.file.Cluster.Join), func(addr string) bool { return addr == d.file.Advertise() })
+	addrs := slices.DeleteFunc(cluster.Resolve(ctx, d.file.Cluster.Join), func(addr string) bool { return addr == d.file.Advertise() })
 	cards := make([][]Card, len(addrs))
 	ctx, cancel := context.WithTimeout(ctx, meetWait)
 	defer cancel()

@@ -169,7 +169,7 @@ func (w *Watch) RunStandDown(ctx context.Context) error {
 // RunSearch calls on absent nodes until ctx ends, or until it returns [ErrJoin].
 func (w *Watch) RunSearch(ctx context.Context) error {
 	for {
-		if absent := w.absent(); len(absent) > 0 {
+		if absent := w.absent(ctx); len(absent) > 0 {
 			cards := Meet(ctx, w.cfg.Network, w.Card(), absent)
 			for _, k := range cards {
 				w.note(k)
@@ -187,9 +187,8 @@ func (w *Watch) RunSearch(ctx context.Context) error {
 }
 
 // absent returns the known cluster addresses at which gossip sees no node.
-func (w *Watch) absent() []string {
-	st := w.cfg.Status()
-	addrs := slices.Clone(w.cfg.Join)
+func (w *Watch) absent(ctx context.Context) []string {
+	addrs, st := cluster.Resolve(ctx, w.cfg.Join), w.cfg.Status()
 	for _, p := range st.Peers {
 		addrs = append(addrs, p.Addr)
 	}

@@ -46,20 +46,21 @@ func (c *Config) checkService() (key, problem string) {
 func (c *Config) checkAddress(i int) (key, problem string) {
 	a := &c.Address[i]
 	ip, err := netip.ParseAddr(a.IP)
-	if err != nil || ip.IsUnspecified() {
+	named := err != nil && a.IP == c.Cluster.Bind // [Load] checks the address again when it has resolved the name
+	if err != nil && !named || ip.IsUnspecified() {
 		return "address.ip", fmt.Sprintf("%q is not an IP address (wildcards are not allowed)", a.IP)
 	}
 	if slices.ContainsFunc(c.Address[:i], func(other Address) bool { return other.IP == a.IP }) {
 		return "address.ip", a.IP + " is listed twice"
 	}
-	if _, err := netip.ParseAddr(a.Public); err != nil && (len(a.Public) > maxName || !directory.IsHostName(a.Public)) {
+	if _, err := netip.ParseAddr(a.Public); err != nil && a.Public != a.IP && (len(a.Public) > maxName || !directory.IsHostName(a.Public)) {
 		return "address.public", fmt.Sprintf("%q is neither an IP address nor a host name of up to %d characters", a.Public, maxName)
 	}
 	if len(a.Networks) > members.MaxNetworks {
 		return "address.networks", fmt.Sprintf("has %d entries, but the limit is %d", len(a.Networks), members.MaxNetworks)
 	}
 	for _, text := range a.Networks {
-		if network, err := netip.ParsePrefix(text); err != nil || network.Addr().Is4() != ip.Is4() {
+		if network, err := netip.ParsePrefix(text); err != nil || network.Addr().Is4() != ip.Is4() && !named {
 			return "address.networks", fmt.Sprintf("%q is not a network of the same IP version as %s: write it like 172.16.5.0/24", text, ip)
 		}
 	}

@@ -39,8 +39,18 @@ func (d *Duration) UnmarshalText(b []byte) error {
 // MarshalText formats the duration like time.Duration.String.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
 
-// Load reads a configuration file, fills in the defaults and validates the result. Errors have type *Error.
+// Load reads the configuration file of a node on this host. It is like [Read], but also replaces the host's own name with its
+// present address.
 func Load(path string) (Config, error) {
+	c, err := Read(path)
+	if err == nil {
+		err = In(path, c.resolve(lookup))
+	}
+	return c, err
+}
+
+// Read reads a configuration file, fills in the defaults and validates the result. Errors have type *Error.
+func Read(path string) (Config, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		problem := err.Error()
@@ -61,7 +71,7 @@ func Text(name string, file []byte) ([]byte, error) {
 	return text, nil
 }
 
-// Parse is like Load but parses text. The name is used as the file name in errors.
+// Parse is like Read but parses text. The name is used as the file name in errors.
 func Parse(name string, text []byte) (Config, error) {
 	text, err := Text(name, text)
 	if err != nil {
@@ -171,10 +181,11 @@ func (c *Config) Advertise() string {
 // Witness reports whether the node is a witness, which votes and stores data but serves no calls.
 func (c *Config) Witness() bool { return c.Node.Role == "witness" }
 
-// Loopback reports whether the HTTP listener is on a loopback address, where it does not need TLS.
+// Loopback reports whether the HTTP listener is on a loopback address, where it does not need TLS. A listener that is
+// given by name always uses TLS, because its clients cannot tell from the name.
 func (h HTTP) Loopback() bool {
 	ap, err := netip.ParseAddrPort(h.Listen)
-	return err == nil && ap.Addr().IsLoopback()
+	return err == nil && ap.Addr().IsLoopback() && h.name == ""
 }
 
 // ConsoleURL returns the address at which a browser finds this node's console, such as "https://10.0.0.11:8443". If the
@@ -185,7 +196,7 @@ func (c *Config) ConsoleURL() string {
 		return "http://" + c.HTTP.Listen
 	}
 	if net.ParseIP(host).IsUnspecified() {
-		host, _, _ = net.SplitHostPort(c.Advertise())
+		host = cmp.Or(c.Cluster.name, c.Cluster.Bind)
 	}
-	return "https://" + net.JoinHostPort(host, port)
+	return "https://" + net.JoinHostPort(cmp.Or(c.HTTP.name, host), port)
 }

@@ -35,6 +35,9 @@ func Keys() []Key {
 		}
 		out = append(out, Key{Name: name, Kind: kind, Doc: table.Tag.Get("doc")})
 		for _, f := range reflect.VisibleFields(of) {
+			if !f.IsExported() {
+				continue
+			}
 			out = append(out, Key{
 				Name: name + "." + f.Tag.Get("toml"), Kind: kindOf(f.Type), Default: f.Tag.Get("default"), Doc: f.Tag.Get("doc"),
 			})

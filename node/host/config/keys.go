@@ -37,16 +37,18 @@ const NonVoter = "non-voter"
 
 // Cluster is the [cluster] table, which specifies how the nodes find each other.
 type Cluster struct {
-	Bind   string   `toml:"bind" default:"127.0.0.1" doc:"The host's own IP address, at which the other nodes reach it. It never moves to another node"`
+	Bind   string   `toml:"bind" default:"127.0.0.1" doc:"The host's own IP address or DNS name, at which the other nodes reach it. It never moves to another node. A name is resolved at each start"`
 	Port   uint16   `toml:"port" default:"7946" doc:"TCP and UDP port for traffic between the nodes; only the nodes need access to it"`
-	Join   []string `toml:"join" doc:"Other nodes, each as IP or IP:port"`
+	Join   []string `toml:"join" doc:"Other nodes, each as HOST or HOST:port, where HOST is an IP address or a DNS name. Names are resolved again every few seconds"`
 	Expect int      `toml:"expect" doc:"Number of nodes that create the cluster together, at most 25; 0 joins an existing cluster"`
+
+	name string // the DNS name from which [Load] has resolved Bind, or ""
 }
 
 // Address is an [[address]] table. It defines a service address, which is used in Contact headers and SDP and moves to
 // a surviving node after a failure.
 type Address struct {
-	IP          string   `toml:"ip" doc:"IP address that receives calls. If the address moves between hosts, it must be a spare address, not the address of a host"`
+	IP          string   `toml:"ip" doc:"IP address that receives calls. If the address moves between hosts, it must be a spare address, not the address of a host. Otherwise it can be the name in cluster.bind"`
 	Public      string   `toml:"public" default:"ip" doc:"Public IP address to use in Contact headers and SDP when the node is behind NAT. A host name is used only in Contact headers"`
 	Networks    []string `toml:"networks" default:"behind NAT, the private range of ip" doc:"Networks that this address reaches directly, such as [\"172.16.5.0/24\"]. Calls to peers in them leave from this address, and name ip instead of public. Without public, the address is a private link, and calls to other peers leave from another address of the node"`
 	Move        string   `toml:"move" default:"bind on loopback, else reinvite" doc:"How calls continue when the node fails. \"netlink\": another node on the same Ethernet takes over the address. \"bgp\": another node announces the address to its routers. \"aws\" and \"hetzner\": another node takes over the Elastic IP or floating IP through the cloud's API. \"hook\": your own program moves the address. \"reinvite\": the address stays, and another node re-INVITEs both sides of each call to its own address; trunks must allow the addresses of all nodes. \"bind\": every node has the address already, as on loopback"`
@@ -109,8 +111,10 @@ type Media struct {
 
 // HTTP is the [http] table, which configures the listener for the API and the metrics.
 type HTTP struct {
-	Listen     string `toml:"listen" default:"127.0.0.1:8443" doc:"IP:port of the API. TLS is used unless the address is a loopback address"`
+	Listen     string `toml:"listen" default:"127.0.0.1:8443" doc:"IP:port of the API, or the name in cluster.bind with a port. TLS is used unless the IP address is a loopback address"`
 	ACMEListen string `toml:"acme_listen" doc:"IP:port on which the node answers the challenges of an ACME certificate authority, normally \"0.0.0.0:80\". If it is empty, the port stays closed"`
+
+	name string // the DNS name from which [Load] has resolved Listen, or ""
 }
 
 // Panel is the [panel] table, which configures the listener for the VOS3000 web interface.

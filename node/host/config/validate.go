@@ -59,8 +59,8 @@ const maxExpect = 25
 
 func (c *Config) checkCluster() (key, problem string) {
 	ip, err := netip.ParseAddr(c.Cluster.Bind)
-	if err != nil {
-		return "cluster.bind", fmt.Sprintf("%q is not an IP address", c.Cluster.Bind)
+	if err != nil && !IsName(c.Cluster.Bind) {
+		return "cluster.bind", fmt.Sprintf("%q is not an IP address or a DNS name", c.Cluster.Bind)
 	}
 	if ip.IsUnspecified() {
 		return "cluster.bind", "must be an address that peers can reach, not " + c.Cluster.Bind
@@ -162,7 +162,9 @@ func (m Media) Range() (first, last uint16, ok bool) {
 // checkListen returns the problem with the IP:port of an HTTP listener, or "".
 func (c *Config) checkListen(listen string) string {
 	at, err := netip.ParseAddrPort(listen)
-	if err != nil {
+	if c.listensAtName(listen) {
+		return ""
+	} else if err != nil {
 		return fmt.Sprintf("%q is not an IP:port", listen)
 	}
 	if a := c.service(at.Addr()); a != nil && a.Moves() && a.IP != c.Cluster.Bind {

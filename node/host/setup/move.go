@@ -61,7 +61,9 @@ func (cfg *Config) settleMove(existing []Node) error {
 // birdText returns the configuration of BIRD 2 for a node. Package bgp relies on the names in it.
 func (cfg *Config) birdText(n Node) []byte {
 	id := n.IP.String()
-	if n.IP.Is6() {
+	if n.Host != "" {
+		id = fmt.Sprint(max(1, crc32.ChecksumIEEE([]byte(n.Host))))
+	} else if n.IP.Is6() {
 		id = fmt.Sprint(max(1, crc32.ChecksumIEEE(n.IP.AsSlice())))
 	}
 	text := fmt.Appendf(nil, birdHead, n.Name, id, cfg.Move.AS, config.BGPTable)

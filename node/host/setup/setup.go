@@ -18,10 +18,13 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"tandem/cluster/pki"
@@ -35,7 +38,8 @@ import (
 // Node is a node to be set up.
 type Node struct {
 	Name string
-	IP   netip.Addr // the host's own address
+	IP   netip.Addr // the host's own address; zero if Host is set
+	Host string     // the host's DNS name, which setup never resolves
 	// Service is the service address at which the node receives calls. It must not be the address of any host, because
 	// it moves to another node when this node dies. If Service is zero, calls arrive at IP, which cannot move.
 	Service netip.Addr
@@ -48,6 +52,17 @@ type Node struct {
 
 	move Move // of an existing node
 }
+
+// host returns the DNS name or else the IP address of the node's host.
+func (n Node) host() string {
+	if n.Host != "" {
+		return n.Host
+	}
+	return n.IP.String()
+}
+
+// at returns the host with a port.
+func (n Node) at(port uint16) string { return net.JoinHostPort(n.host(), strconv.Itoa(int(port))) }
 
 // Config describes the nodes and directories that Run creates.
 type Config struct {
@@ -225,11 +240,12 @@ func checkHosts(nodes []Node) error {
 	for i, n := range nodes {
 		for _, other := range nodes[:i] {
 			switch {
-			case n.IP == other.IP:
+			case strings.EqualFold(n.host(), other.host()):
 				return fmt.Errorf("nodes %s and %s both have the address %s: give each its own address, "+
-					"or use --replace if one replaces the other", other.Name, n.Name, n.IP)
+					"or use --replace if one replaces the other", other.Name, n.Name, n.host())
 			case n.Public.IsValid() && n.Public == other.Public:
 				return fmt.Errorf("nodes %s and %s both have the public address %s, but NAT can forward it to only one of them", other.Name, n.Name, n.Public)
+			case n.Host != "" || other.Host != "": // their addresses are not known yet
 			case n.IP.Is4() != other.IP.Is4() || n.IP.IsLoopback() != other.IP.IsLoopback():
 				return fmt.Errorf("node %s at %s cannot reach node %s at %s: use one kind of address for all hosts", n.Name, n.IP, other.Name, other.IP)
 			}
@@ -270,11 +286,14 @@ func existingNodes(dir string) (nodes []Node, addrs []string, err error) {
 		return nil, nil, err
 	}
 	for _, f := range files {
-		c, err := config.Load(f)
+		c, err := config.Read(f)
 		if err != nil {
 			return nil, nil, err
 		}
-		n := Node{Name: c.Node.Name, IP: netip.MustParseAddr(c.Cluster.Bind), Witness: c.Witness()} // config.Load has validated the address
+		n := Node{Name: c.Node.Name, Witness: c.Witness()}
+		if n.IP, err = netip.ParseAddr(c.Cluster.Bind); err != nil {
+			n.Host = c.Cluster.Bind
+		}
 		if len(c.Address) > 0 && c.Address[0].IP != c.Cluster.Bind {
 			n.Service = netip.MustParseAddr(c.Address[0].IP)
 			n.move = Move{Kind: c.Address[0].Move, Hook: c.Address[0].Hook, Region: c.AWS.Region}
@@ -366,7 +385,7 @@ func newest(dir, clusterID string, identity []byte) ([]byte, error) {
 
 // issue issues a node's certificate and creates the node's directory.
 func (cfg *Config) issue(ca pki.CA, shared map[string][]byte, n Node, old []string, now time.Time) (MadeNode, error) {
-	creds, err := ca.IssueNode(n.Name, []string{n.IP.String(), "localhost"}, now)
+	creds, err := ca.IssueNode(n.Name, []string{n.host(), "localhost"}, now)
 	if err != nil {
 		return MadeNode{}, err
 	}

@@ -3,7 +3,6 @@ package setup
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"strconv"
 	"strings"
 )
@@ -26,7 +25,7 @@ func (cfg *Config) text(n Node, dir string, old []string) []byte {
 	}
 	for _, peer := range cfg.Nodes {
 		if peer.Name != n.Name {
-			join = append(join[:len(join):len(join)], netip.AddrPortFrom(peer.IP, port).String())
+			join = append(join[:len(join):len(join)], peer.at(port))
 		}
 	}
 	role, service := "", cfg.serviceText(n)
@@ -58,8 +57,8 @@ expect = %[7]d                    # number of nodes that form a new cluster; 0 j
 %[8]s
 [http]                        # API and metrics; uses TLS, except on a loopback address
 listen = "%[9]s"
-%[11]s`, n.Name, n.Name, cmp.Or(cfg.DataDir, dir), n.IP, port, strings.Join(quoted, ", "), expect,
-		service, netip.AddrPortFrom(n.IP, cmp.Or(cfg.Ports.HTTP, httpPort)), role, cfg.chaosText())
+%[11]s`, n.Name, n.Name, cmp.Or(cfg.DataDir, dir), n.host(), port, strings.Join(quoted, ", "), expect,
+		service, n.at(cmp.Or(cfg.Ports.HTTP, httpPort)), role, cfg.chaosText())
 }
 
 // chaosText returns the configuration section that enables fault injection, or "" if Chaos is not set.
@@ -73,9 +72,10 @@ func (cfg *Config) chaosText() string {
 // serviceText returns the configuration sections that set where a node receives calls and how the calls move on node
 // failover.
 func (cfg *Config) serviceText(n Node) string {
-	lines := []string{fmt.Sprintf("ip = %q", cmp.Or(n.Service, n.IP))}
+	lines := []string{fmt.Sprintf("ip = %q", n.host())}
 	switch {
 	case n.Service.IsValid():
+		lines[0] = fmt.Sprintf("ip = %q", n.Service)
 		lines = append(lines, fmt.Sprintf("move = %-22q # another node takes over this address if this node fails", cfg.Move.Kind))
 		if cfg.Move.Hook != "" {
 			lines = append(lines, fmt.Sprintf("hook = %q", cfg.Move.Hook))
