@@ -8,94 +8,131 @@ import (
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/objects"
-	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
 )
+
+// applyRun is one run of "tandem apply".
+type applyRun struct {
+	*app
+	dryRun, exitCode, prune, all bool
+
+	docs      []objects.Document
+	steps     []objects.Step
+	ofTenants int // see [objects.Drift]
+}
 
 func (a *app) applyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "apply -f FILE.toml", Args: cobra.NoArgs, Short: "Create or update objects from TOML files",
 		Long: "Creates and updates accounts, gateways, rate tables, packages, number lists and parameters. Each payment in the file\n" +
-			"has a unique \"key\" and is booked only once. Nothing is deleted, and applying the same file again changes nothing.\n" +
-			"See tandem help apply for the file format.",
+			"has a unique \"key\" and is booked only once. Applying the same file again changes nothing, and nothing is removed\n" +
+			"without --prune. \"tandem config export\" writes such a file. See tandem help apply for the file format.",
 		Example: "  tandem apply -f deploy/examples/three-nodes/objects.toml --dry-run",
 		PreRun:  a.AllowTimeForFiles,
 	}
-	files := cmd.Flags().StringSliceP("file", "f", nil, "TOML file to apply; can be repeated")
-	dryRun := cmd.Flags().Bool("dry-run", false, "show the changes, or fail as a real run would, without changing anything")
+	r, f := &applyRun{app: a}, cmd.Flags()
+	files := f.StringSliceP("file", "f", nil, "TOML file to apply; can be repeated")
+	f.BoolVar(&r.dryRun, "dry-run", false, "show the changes and what the files lack, or fail as a real run would, without changing anything")
+	f.BoolVar(&r.exitCode, "exit-code", false, "with --dry-run: exit with the code 7 if the cluster differs from the files")
+	f.BoolVar(&r.prune, "prune", false, "also remove the objects and settings that the files lack; lists them, and needs --yes")
+	f.BoolVar(&r.all, "all", false, "also list the unchanged objects, and all extra objects")
 	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) error {
-		if len(*files) == 0 {
+		switch {
+		case len(*files) == 0:
 			return cli.BadUsage("no file given: add -f FILE.toml")
+		case r.exitCode && !r.dryRun:
+			return cli.BadUsage("--exit-code needs --dry-run")
 		}
-		docs := make([]objects.Document, len(*files))
-		for i, f := range *files {
-			var err error
-			if docs[i], err = objects.Load(f); err != nil {
+		for _, name := range *files {
+			doc, err := objects.Load(name)
+			if err == nil {
+				err = doc.Resolve(a.Env)
+			}
+			if err != nil {
 				return &cli.Failure{Code: cli.ExitFailed, What: "nothing was applied: " + err.Error(), Next: "correct the file and apply it again"}
 			}
+			r.docs = append(r.docs, doc)
 		}
-		return a.apply(ctx, c, docs, *dryRun)
+		return r.run(ctx, c)
 	})
 	return cmd
 }
 
-// apply applies object files to the cluster and prints what happened to each object.
-func (a *app) apply(ctx context.Context, c *client.Client, docs []objects.Document, dryRun bool) error {
-	var steps []objects.Step
-	total := 0
-	for _, d := range docs {
-		total += len(d.Parameters) + len(d.Objects) + len(d.TopUps) + len(d.RateDecks) + len(d.Reconciliations)
+func (r *applyRun) run(ctx context.Context, c *client.Client) error {
+	if !r.dryRun && !r.prune {
+		return r.finish(objects.Apply(ctx, c, r.docs, r.options()))
 	}
-	report := func(s objects.Step) {
-		steps = append(steps, s)
-		a.ProgressBar("applying", uint64(len(steps)), uint64(total))
-	}
-	apply := objects.Apply
-	if dryRun {
-		apply = objects.DryRun
-	}
-	err := apply(ctx, c, docs, objects.Options{Accept: a.Flags.Yes, Report: report})
-	if a.Flags.Quiet {
-		return err
-	}
-	if err != nil && len(steps) == 0 {
+	drift, err := objects.Survey(ctx, c, r.docs)
+	switch {
+	case err == nil:
+		r.ofTenants = drift.OfTenants
+	case !forbidden(err) || r.prune || r.exitCode:
 		return fmt.Errorf("nothing was applied: %w", err)
+	default:
+		fmt.Fprintln(r.ErrOut, "warning: cannot show what the files lack:", err)
+		drift = &objects.Drift{}
 	}
-	p := a.Printer()
-	if printed := render.List(p, steps, []render.Column[objects.Step]{
-		cli.Col("KIND", func(s objects.Step) any { return s.Kind }),
-		cli.Col("ID", func(s objects.Step) any { return s.ID }),
-		cli.Col("ACTION", func(s objects.Step) any { return s.Action }),
-		cli.Col("INDEX", func(s objects.Step) any { return cli.OrNone(s.Index) }),
-		cli.Col("WHAT", func(s objects.Step) any { return stepText(s) }),
-	}); printed != nil {
-		return printed
+	if r.prune {
+		return r.runPruning(ctx, c, drift)
 	}
-	if err != nil && dryRun {
-		return fmt.Errorf("nothing was changed, and a real run would stop after %s: %w", cli.Count(len(steps), "object"), err)
+	if err = objects.DryRun(ctx, c, r.docs, r.options()); err == nil {
+		r.steps = append(r.steps, drift.Steps()...)
 	}
-	if err != nil {
-		return fmt.Errorf("stopped after %s: %w", cli.Count(len(steps), "object"), err)
-	}
-	actions := map[string]int{}
-	for _, s := range steps {
-		actions[s.Action]++
-	}
-	end := ""
-	if dryRun {
-		end = " (dry run, nothing was changed)"
-	}
-	return a.Say("%d created, %d changed, %d unchanged%s\n",
-		actions[objects.Created], actions[objects.Changed], actions[objects.Unchanged], end)
+	return r.finish(err)
 }
 
-func stepText(s objects.Step) string {
-	text := s.Note
-	for _, c := range s.Changes {
-		if text != "" {
-			text += "; "
+// runPruning tries the whole run on a copy of the state, which shows what can be removed. It then repeats the run if the user
+// has confirmed it.
+func (r *applyRun) runPruning(ctx context.Context, c *client.Client, drift *objects.Drift) error {
+	err := drift.Plan(ctx, c, r.docs, r.options())
+	if removes := r.count(objects.Removed) > 0; r.dryRun || err != nil || removes && !r.Flags.Yes {
+		asked := r.dryRun
+		r.dryRun = true
+		if err := r.finish(err); err != nil || asked {
+			return err
 		}
-		text += fmt.Sprintf("%s %s -> %s", c.Name, cli.Shown(c.Old), cli.Shown(c.New))
+		return cli.Refused("remove what the files lack", `nothing was applied; the rows with the action "removed" would be removed`)
 	}
-	return text
+	planned := r.steps
+	r.steps = nil
+	if err = objects.Apply(ctx, c, r.docs, r.options()); err == nil {
+		err = drift.Prune(ctx, c, r.options())
+	}
+	for _, s := range planned {
+		if err == nil && s.Action == objects.Kept {
+			r.steps = append(r.steps, s)
+		}
+	}
+	return r.finish(err)
+}
+
+func (r *applyRun) options() objects.Options {
+	total := 0
+	for _, d := range r.docs {
+		total += len(d.Parameters) + len(d.Objects) + len(d.TopUps) + len(d.RateDecks) + len(d.Reconciliations)
+	}
+	return objects.Options{Accept: r.Flags.Yes, Report: func(s objects.Step) {
+		r.steps = append(r.steps, s)
+		r.ProgressBar("applying", uint64(len(r.steps)), uint64(total))
+	}}
+}
+
+// finish prints the steps of a run that has ended with the given error, and returns the result of the command.
+func (r *applyRun) finish(err error) error {
+	if err != nil && len(r.steps) == 0 {
+		return fmt.Errorf("nothing was applied: %w", err)
+	}
+	if printed := r.printSteps(); printed != nil {
+		return printed
+	}
+	switch {
+	case err != nil && r.dryRun:
+		return fmt.Errorf("nothing was changed, and a real run would stop after %s: %w", cli.Count(len(r.steps), "object"), err)
+	case err != nil:
+		return fmt.Errorf("stopped after %s: %w", cli.Count(len(r.steps), "object"), err)
+	}
+	if err := r.Say("%s", r.summary()); err != nil || !r.exitCode || r.count(objects.Unchanged) == len(r.steps) {
+		return err
+	}
+	return &cli.Failure{Code: cli.ExitDrift, What: "the cluster differs from the files", Next: "apply the files, with --prune to remove what they lack, or update the files"}
 }

@@ -18,7 +18,8 @@ import (
 )
 
 func (a *app) configCommand() *cobra.Command {
-	return cli.Group("config", "Check the configuration, and save connections to clusters", a.configCheckCommand(), a.configDocsCommand())
+	return cli.Group("config", "Check and export the configuration, and save connections to clusters",
+		a.configCheckCommand(), a.configDocsCommand(), a.configExportCommand())
 }
 
 func (a *app) configCheckCommand() *cobra.Command {

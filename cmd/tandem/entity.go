@@ -18,6 +18,7 @@ import (
 	"tandem/billing"
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/help"
+	"tandem/cmd/tandem/internal/objects"
 	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm"
@@ -356,6 +357,10 @@ func (a *app) addSecrets(patch client.Patch, secrets map[string]string, fields s
 		case text == "new" && !isKey:
 			text = client.NewPassword()
 			fresh[name] = text
+		default:
+			if text, err = objects.Secret(text, a.Env); err != nil {
+				return nil, cli.BadUsage("--%s: %v", fields.Named(name).Flag(), err)
+			}
 		}
 		patch[name] = text
 	}
@@ -398,7 +403,7 @@ func (n noun) remove() *cobra.Command {
 
 // onlySettings reports whether an object consists only of the settings that can be read, so that they would restore it.
 func (t target) onlySettings() bool {
-	shown, _ := schema.Decode(t.old.JSON) // the settings were read from the same text
+	shown := t.old.Members
 	secrets := t.Fields().Where(func(f *schema.Field) bool { return f.Secret && (f.Name != "password" || shown["has_password"] == true) })
 	return len(secrets) == 0 && shown["has_totp"] != true && !t.Kind.HasContents() && t.Kind != core.SubjectDID && t.Kind != core.SubjectCardBatch
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -55,7 +56,7 @@ func (g gateway) common() common {
 
 func (a *app) gatewayCommand() *cobra.Command {
 	n := a.noun(core.SubjectMapping, core.SubjectRouting)
-	c := cli.Group("gateway", "Manage the SIP and H.323 trunks of customers and carriers", a.gatewayList(), a.gatewayResume(), a.gatewayPing(), a.gatewayTest(), n.show(a.showGateway), n.create(), n.set(), n.remove(),
+	c := cli.Group("gateway", "Manage the SIP and H.323 trunks of customers and carriers", a.gatewayList(), a.gatewayResume(), a.gatewayPing(), a.gatewayTest(), n.show(a.showGateway), n.create(), n.gatewaySet(), n.remove(),
 		n.verb("enable", "Enable %s, so that it handles calls again", a.disableGateway(false)),
 		n.verb("disable", "Disable %s for new calls; live calls continue", a.disableGateway(true)))
 	c.Aliases = []string{"gw"}
@@ -65,34 +66,41 @@ func (a *app) gatewayCommand() *cobra.Command {
 func (a *app) gatewayList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List gateways", Args: cobra.NoArgs}
 	role := cmd.Flags().String("role", "", "only this role: mapping (inbound trunks) or routing (outbound trunks)")
-	account := cmd.Flags().String("account", "", "only gateways of this account")
+	q := cli.ListFlags(cmd)
+	cmd.Flags().StringVar(&q.Account, "account", "", "only gateways of this account")
 	cmd.RunE = a.API(func(ctx context.Context, c *client.Client, _ []string) error {
 		if err := checkRole(*role, true); err != nil {
 			return err
 		}
-		q := client.ObjectQuery{Page: cli.Page(0), Account: *account}
 		var items []gateway
+		var mappingErr, routingErr error
 		if *role != roleRouting {
-			list, err := cli.Collect(0, client.Each(ctx, q, c.MappingGateways))
-			if err != nil {
-				return err
-			}
+			var list []client.MappingGateway
+			list, mappingErr = cli.Collect(0, client.Each(ctx, *q, c.MappingGateways))
 			for i := range list {
 				items = append(items, gateway{Role: roleMapping, Mapping: &list[i]})
 			}
 		}
 		if *role != roleMapping {
-			list, err := cli.Collect(0, client.Each(ctx, q, c.RoutingGateways))
-			if err != nil && (*role != "" || !forbidden(err)) { // a reseller sees only mapping gateways
-				return err
-			}
+			var list []client.RoutingGateway
+			list, routingErr = cli.Collect(0, client.Each(ctx, *q, c.RoutingGateways))
 			for i := range list {
 				items = append(items, gateway{Role: roleRouting, Routing: &list[i]})
 			}
 		}
+		// A reseller sees only mapping gateways, and a field such as priority exists in only one role.
+		if err := cmp.Or(mappingErr, routingErr); err != nil && (*role != "" || mappingErr != nil && routingErr != nil || !forbidden(routingErr) && !lacksField(err)) {
+			return err
+		}
 		return render.List(a.Printer(), items, gatewayColumns())
 	})
 	return cmd
+}
+
+// lacksField reports whether the API has rejected the query of a list because it names an unknown field.
+func lacksField(err error) bool {
+	p, ok := errors.AsType[*client.Problem](err)
+	return ok && p.Code == client.CodeInvalid && strings.Contains(p.Detail, "unknown field")
 }
 
 func gatewayColumns() []render.Column[gateway] {

@@ -43,3 +43,23 @@ func TestInitMove(t *testing.T) {
 		}
 	}
 }
+
+// The names need not exist yet.
+func TestInitWithNames(t *testing.T) {
+	dir := t.TempDir()
+	for _, flags := range []string{"--nodes n1=a.invalid,n2=10.0.0.12", "--witness w1=c.invalid"} {
+		if out, code := run("127.0.0.1:1", append([]string{"init", "--dir", dir}, strings.Fields(flags)...)...); code != 0 {
+			t.Fatal(out)
+		}
+	}
+	file := filepath.Join(dir, "w1", "tandem.toml")
+	text, _ := os.ReadFile(file)
+	if out, code := run("127.0.0.1:1", "config", "check", "--elsewhere", file); code != 0 || !strings.Contains(string(text), `["a.invalid:7946", "10.0.0.12:7946"]`) {
+		t.Errorf("%s\n%s", out, text)
+	}
+	for _, nodes := range []string{"n3=A.invalid", "n3=10.0.0.300", "n3=a:7946", "n3="} {
+		if out, code := run("127.0.0.1:1", "init", "--dir", dir, "--nodes", nodes); code == 0 {
+			t.Errorf("%s: %s", nodes, out)
+		}
+	}
+}

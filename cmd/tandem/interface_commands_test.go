@@ -77,6 +77,7 @@ func (l listing) addExitCodes() {
 	for meaning, code := range map[string]int{
 		"success": cli.ExitOK, "failure": cli.ExitFailed, "wrong usage": cli.ExitUsage, "no node answers": cli.ExitUnreachable,
 		"no leader": cli.ExitNoLeader, "threshold exceeded": cli.ExitBreached, "needs --yes": cli.ExitRefused,
+		"drift": cli.ExitDrift,
 	} {
 		l.add("exit code", "tandem", meaning, strconv.Itoa(code))
 	}

@@ -52,6 +52,7 @@ func (a *app) migrateImport() *cobra.Command {
 	var o migrate.Options
 	cmd.Flags().StringVar(&o.Currency, "currency", "", "the currency of all amounts in the database, such as USD")
 	cmd.Flags().StringArrayVar(&o.Accept, "accept", nil, "a finding that shall not disable its objects, as TABLE.COLUMN or TABLE.COLUMN=VALUE; can be repeated")
+	cmd.Flags().StringArrayVar(&o.PhoneSources, "accept-weak-password", nil, "a phone that may keep a weak password, with its fixed source addresses, as PHONE=IP[,IP]; can be repeated")
 	cmd.Flags().StringSliceVar(&o.Allow, "allow-list", nil, "the number groups and gateway groups that gateways and phones use as allow lists")
 	cmd.Flags().StringSliceVar(&o.Deny, "deny-list", nil, "the number groups and gateway groups that gateways and phones use as deny lists")
 	cmd.Flags().StringToStringVar(&o.Switches, "switch", nil, "carry over the value of SS_ACCESS_IP_CHECK, SERVER_VERIFY_CLEARING_CUSTOMER or SS_ENABLE_CALL_LIMIT in VOS3000, as NAME=VALUE")

@@ -16,7 +16,7 @@ examples below, which "tandem help tutorial" explains. For shell completion, see
 
 Each global flag can also be set in the environment, for example TANDEM_ADDR for --addr and TANDEM_TOKEN for --token.
 Exit codes: 0 success, 1 failure, 2 wrong usage, 3 no node answers, 4 no leader or no majority,
-5 a threshold was exceeded, 6 the command needs --yes.`
+5 a threshold was exceeded, 6 the command needs --yes, 7 the cluster differs from the files (apply --exit-code).`
 
 const firstCall = `  # From nothing to a billed call, on this machine:
   tandem init                                          # then run the export line that it prints

@@ -43,6 +43,7 @@ type sandbox struct {
 	t      *testing.T
 	url    string
 	tokens map[string]string // by role
+	env    map[string]string // further environment variables
 	cdrs   *cdr.Store        // if not nil, it stores the transfers, and the state cannot be restored
 	ahead  atomic.Int64      // by how many microseconds log time is ahead of the wall clock
 
@@ -147,6 +148,7 @@ func (s *sandbox) save() (restore func()) {
 func (s *sandbox) run(line string) (printed string, code int) {
 	var out bytes.Buffer
 	env := map[string]string{"TANDEM_ADDR": s.url, "TANDEM_TOKEN": s.tokens[client.RoleAdmin]}
+	maps.Copy(env, s.env)
 	a := &app{&cli.Session{In: io.MultiReader(), Out: &out, ErrOut: &out, Env: func(name string) string { return env[name] }}}
 	code = a.run(s.t.Context(), shellWords(strings.TrimPrefix(line, "tandem ")))
 	return out.String(), code

@@ -191,12 +191,19 @@ func (x resource[R, S, T]) dropReadOnly(given map[string]any, id string) error {
 	if other, has := given[key]; has && other != id {
 		return problem.BadField("body."+key, problem.Shown(other), "names another object than the path: to copy an object, leave this key out")
 	}
-	for f := range reflect.TypeFor[T]().Fields() {
+	dropFields(given, reflect.TypeFor[T](), reflect.TypeFor[S]())
+	return nil
+}
+
+// dropFields removes the keys of a struct's JSON from an object, except for those of the embedded struct of settings.
+func dropFields(given map[string]any, of, settings reflect.Type) {
+	for f := range of.Fields() {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); !f.Anonymous {
 			delete(given, name)
+		} else if f.Type != settings {
+			dropFields(given, f.Type, settings)
 		}
 	}
-	return nil
 }
 
 // checkSecrets rejects a secret that looks like an unresolved reference.

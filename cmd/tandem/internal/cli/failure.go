@@ -31,6 +31,7 @@ const (
 	ExitNoLeader    = 4
 	ExitBreached    = 5 // a threshold was breached
 	ExitRefused     = 6 // a safety check rejected the command; repeat it with --yes
+	ExitDrift       = 7 // the cluster differs from the files of "tandem apply"
 )
 
 // Failure is an error in the form that is shown to the user: what failed, why it failed, and what to do next. Code is

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/billing"
@@ -91,6 +92,9 @@ func (p *Plan) addAccount(r *row) *account {
 		a.noteCarrierSwitch(r.get("locktype"))
 	} else if a.carrier && a.settings["expiry"] != "" {
 		a.noteCarrierSwitch(r.get("validtime"))
+	}
+	if v := r.get("alarmemail"); v.column != "" {
+		a.describe(v, "alarm_email", vos.List(strings.ReplaceAll(v.text, ";", ",")))
 	}
 	zone := r.get("timezoneid")
 	if _, err := time.LoadLocation(zone.text); err != nil || zone.text == "Local" {

@@ -60,7 +60,7 @@ const (
 
 	// harmlessColumns hold descriptions, web logins, prompts, route order, failover and signalling options.
 	harmlessColumns = `
-		*.memo *.customerpassword *.phonebooklimit *.language e_customer.password e_customer.alarmemail
+		*.memo *.customerpassword *.phonebooklimit *.language e_customer.password
 		e_customerdetail.* e_areacode.* e_feerate*.ivrfee e_gatewaymapping.priority
 		e_gateway*.password *.localip *.signalportlocal e_phonesetting.signalport *.dtmf* *.q931* *.h323codecs
 		*.sipcodecs *.h323g729sendmode *.sipg729sendmode *.sipg729annexb *.sipg723annexa *.bitsofh323config

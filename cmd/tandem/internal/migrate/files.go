@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pelletier/go-toml/v2"
-
+	"tandem/cmd/tandem/internal/objects"
 	"tandem/fsm/access"
 	"tandem/fsm/schema"
+	"tandem/node/client"
 	"tandem/node/office/tabular"
 )
 
@@ -67,6 +67,9 @@ func (p *Plan) Write(dir string) error {
 		if o.keepLock && !o.disabled {
 			doc.WriteString("keep_lock = true\n")
 		}
+		if o.weakPassword {
+			doc.WriteString(client.AcceptWeakPassword + " = true\n")
+		}
 		if o.disabled {
 			fmt.Fprintf(&doc, "update_only = ['%s']\n", strings.Join(o.disablingSettings(), "', '"))
 		}
@@ -118,9 +121,7 @@ func (o *object) disablingSettings() []string {
 // values that have been removed in VOS3000.
 func (o *object) writeSettings(doc *bytes.Buffer) error {
 	for _, path := range slices.Sorted(maps.Keys(o.settings)) {
-		dot := strings.IndexByte(path, '.') + 1
-		doc.WriteString(path[:dot])
-		if err := toml.NewEncoder(doc).SetTablesInline(true).Encode(map[string]any{path[dot:]: o.settings[path]}); err != nil {
+		if err := objects.WriteSetting(doc, path, o.settings[path]); err != nil {
 			return err
 		}
 	}

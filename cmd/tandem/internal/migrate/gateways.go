@@ -93,16 +93,13 @@ func (p *Plan) addMappingGateways() {
 func (o *object) sources(v value) {
 	var networks []string
 	for _, text := range vos.List(v.text) {
-		if ip, err := netip.ParseAddr(text); err == nil {
-			text = netip.PrefixFrom(ip.Unmap(), ip.Unmap().BitLen()).String()
-		}
-		network, err := netip.ParsePrefix(text)
+		network, err := parseNetwork(text)
 		if err != nil {
 			o.fail(v, fmt.Sprintf("%q is not an IP address or a network", text))
 			continue
 		}
-		networks = append(networks, network.Masked().String())
-		o.identifiedBy(v, "address "+network.Masked().String())
+		networks = append(networks, network.String())
+		o.identifiedBy(v, "address "+network.String())
 	}
 	if o.set(v, "addrs", networks); len(networks) == 0 || o.settings["addrs"] == nil {
 		o.omit(v, "the gateway has no usable addresses")

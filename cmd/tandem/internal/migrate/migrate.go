@@ -11,6 +11,7 @@
 package migrate
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,6 +21,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/number"
 	"tandem/fsm/schema"
+	"tandem/node/client"
 	"tandem/node/client/vos"
 )
 
@@ -32,6 +34,8 @@ type Options struct {
 	Cluster     Cluster
 	// Switches holds the values in VOS3000 of parameters that turn off restrictions, by name.
 	Switches map[string]string
+	// PhoneSources lists the phones that may keep a weak password, each with its addresses, as in "8001=192.0.2.7,192.0.2.8".
+	PhoneSources []string
 }
 
 // Check returns an error that names an invalid option.
@@ -43,6 +47,9 @@ func (o *Options) Check() error {
 		if slices.Contains(o.Deny, name) {
 			return fmt.Errorf("%q cannot be both an allow list and a deny list", name)
 		}
+	}
+	if _, err := o.phoneSources(); err != nil {
+		return err
 	}
 	return o.checkSwitches()
 }
@@ -108,6 +115,7 @@ type object struct {
 	whenDisabled map[string]any // the settings that disable the object; nil if it must be left out instead
 	omitted      bool           // the cluster would reject the object even if it were disabled
 	keepLock     bool           // the object carries calls before its move, so the lock that the move needs must not reach it
+	weakPassword bool           // the operator has accepted the phone's weak password
 	ownGroups    string         // the start of the IDs of the import's groups, in a list that the operator maintains too
 	deck         []byte         // the rates of a rate table, as CSV
 }
@@ -148,6 +156,9 @@ func (o *object) describe(from value, path string, to any) {
 }
 
 func (o *object) try(path string, to any) error {
+	if text, _ := to.(string); path == "password" && client.UnresolvedSecret(text) != "" { // "tandem apply" would resolve it
+		return errors.New(client.UnresolvedSecret(text))
+	}
 	if list, ok := to.([]string); ok {
 		items := make([]any, len(list))
 		for i, item := range list {

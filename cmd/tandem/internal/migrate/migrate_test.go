@@ -42,6 +42,12 @@ e_suiteorder 1 suite_id=1 customer_id=1
 // that "tandem apply" can read the plan's files.
 func translated(t *testing.T, changes string, accept ...string) *Plan {
 	t.Helper()
+	return translatedWith(t, changes, Options{Accept: accept})
+}
+
+func translatedWith(t *testing.T, changes string, o Options) *Plan {
+	t.Helper()
+	o.Currency, o.Deny = "USD", []string{"bad"}
 	rows := map[string]map[string]string{}
 	for line := range strings.Lines(business + strings.ReplaceAll(changes, ";", "\n")) {
 		if words := strings.Fields(line); len(words) > 2 {
@@ -63,7 +69,7 @@ func translated(t *testing.T, changes string, accept ...string) *Plan {
 		}
 		s[table] = append(s[table], r)
 	}
-	p, dir := Translate(s, Options{Currency: "USD", Deny: []string{"bad"}, Accept: accept}), t.TempDir()
+	p, dir := Translate(s, o), t.TempDir()
 	if err := p.Write(dir); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,8 @@ import (
 
 func (p *Plan) addPhones() {
 	settings := p.source.by("e_phonesetting", "phone_id")
+	sources, _ := p.options.phoneSources() // validated by Check
+	weak := map[*object]value{}
 	for _, r := range p.source["e_phone"] {
 		v := r.get("e164")
 		o := p.add("phone", v.text)
@@ -18,7 +20,14 @@ func (p *Plan) addPhones() {
 		lock := code(o.subject, r.get("locktype"), vos.DeviceLocks())
 		o.settings["lock_in"], o.settings["lock_out"] = lock.In, lock.Out
 		o.identifiedBy(v, "user name "+o.name)
-		o.password(r.get("password"))
+		switch password := r.get("password"); {
+		case password.text == "" || client.UnresolvedSecret(password.text) != "" || client.WeakPassword(password.text, o.name) == "":
+			o.password(password)
+		case sources[o.name] != nil:
+			weak[o] = password
+		default:
+			o.fail(password, weakPassword+", or name the phone's fixed address with --accept-weak-password")
+		}
 		s := o.device(r, settings)
 		o.caller(r, s)
 		o.phoneLimits(r)
@@ -27,6 +36,7 @@ func (p *Plan) addPhones() {
 		o.rest(r)
 		o.rest(s)
 	}
+	p.acceptWeakPasswords(weak, sources)
 }
 
 func (o *object) phoneLimits(r *row) {

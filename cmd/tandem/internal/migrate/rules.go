@@ -102,15 +102,24 @@ func (o *object) dialPlan(v value, path string, sent bool) number.Plan {
 	return plan
 }
 
+const weakPassword = "the password is too weak for Tandem: change it in VOS3000 and on the device"
+
 // password translates the password with which a device registers with us.
 func (o *object) password(v value) {
 	if client.WeakPassword(v.text, o.name) != "" {
-		o.fail(v, "the password is too weak for Tandem: change it in VOS3000 and on the device")
+		o.fail(v, weakPassword)
 		return
 	}
-	if o.try("password", v.text) != nil { // the error may quote the password
+	o.setPassword(v)
+}
+
+// setPassword sets the password of a device, or disables the device. It reports whether the password is set.
+func (o *object) setPassword(v value) bool {
+	err := o.try("password", v.text)
+	if err != nil { // the error may quote the password
 		o.fail(v, "the password is too long or has invalid characters")
 	}
+	return err == nil
 }
 
 // identifiedBy records that an address or a user name identifies a device. If two devices share it, neither may carry

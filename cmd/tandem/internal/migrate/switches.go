@@ -10,11 +10,14 @@ import (
 	"tandem/fsm/core"
 )
 
-const carrierSwitch = "SERVER_VERIFY_CLEARING_CUSTOMER"
+const (
+	carrierSwitch = "SERVER_VERIFY_CLEARING_CUSTOMER"
+	addressSwitch = "SS_ACCESS_IP_CHECK"
+)
 
 // switches lists the parameters of VOS3000 that can turn off a restriction of an account. The import cannot read them from
 // the database, and Tandem enforces the restrictions by default.
-var switches = []string{carrierSwitch, "SS_ACCESS_IP_CHECK", "SS_ENABLE_CALL_LIMIT"}
+var switches = []string{carrierSwitch, addressSwitch, "SS_ENABLE_CALL_LIMIT"}
 
 func (o *Options) checkSwitches() error {
 	for _, name := range slices.Sorted(maps.Keys(o.Switches)) {

@@ -24,7 +24,16 @@ const (
 	Created   = "created"
 	Changed   = "changed"
 	Unchanged = "unchanged"
+	Extra     = "extra"   // the cluster has it, but the documents do not
+	Removed   = "removed" // it was extra
+	Kept      = "kept"    // it is extra, but must not or cannot be removed
 )
+
+// PasswordNotCompared is the note of a dry run about an object that differs from its document at most by its password.
+const PasswordNotCompared = "a dry run does not compare the password"
+
+// hidden replaces a secret in a [Step].
+const hidden = "(hidden)"
 
 // Step describes what happened to one object, or what would happen in a dry run.
 type Step struct {
@@ -115,6 +124,9 @@ func (a applier) parameter(p Parameter) error {
 		return err
 	}
 	s := Step{Kind: "parameter", ID: p.Name, Action: Unchanged}
+	if old.Kind == "zone" && old.Value != p.Value {
+		old.Value = zoneName(old.Value)
+	}
 	if !old.Has(p.Value) {
 		s.Action, s.Changes = Changed, []settings.Change{{Name: "value", Old: old.Setting(), New: p.Value}}
 		_, r, err := a.c.SetParameter(a.ctx, p.Name, p.Value)

@@ -71,12 +71,7 @@ func keepMembers(named, old schema.Fields, names []string) (note string, _ error
 	for _, name := range names {
 		f := named.Named(name)
 		given, all, kept := f.String(), entriesOf(f), entriesOf(old.Named(name))
-		has := map[string]bool{}
-		for _, entry := range kept {
-			has[fmt.Sprint(entry)] = true
-		}
-		added := slices.DeleteFunc(all, func(entry any) bool { return has[fmt.Sprint(entry)] })
-		if _, err := named.Import(map[string]any{f.Path(): append(kept, added...)}); err != nil {
+		if _, err := named.Import(map[string]any{f.Path(): append(kept, without(all, kept)...)}); err != nil {
 			return "", err
 		}
 		if len(f.String()) != len(given) {
@@ -88,10 +83,15 @@ func keepMembers(named, old schema.Fields, names []string) (note string, _ error
 
 // entriesOf returns the items of a list setting as they appear in a patch.
 func entriesOf(f *schema.Field) []any {
-	patch := schema.Fields{f}.Patch()
-	if part, nested := patch[f.Part.Name].(map[string]any); nested {
-		patch = part
-	}
-	entries, _ := patch[f.Name].([]any)
+	entries, _ := valueOf(schema.Fields{f}.Patch(), f).([]any)
 	return entries
+}
+
+// without removes the unwanted entries from a list, in place.
+func without(entries, unwanted []any) []any {
+	drop := map[string]bool{}
+	for _, entry := range unwanted {
+		drop[fmt.Sprint(entry)] = true
+	}
+	return slices.DeleteFunc(entries, func(entry any) bool { return drop[fmt.Sprint(entry)] })
 }

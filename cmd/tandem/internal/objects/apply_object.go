@@ -72,7 +72,7 @@ func ordered(all []Object, e *core.Entity) (out []Object) {
 		delete(waiting, id)
 		for _, o := range named {
 			for _, f := range refs {
-				if other, ok := o.Settings[f.Name].(string); ok {
+				if other, ok := valueOf(o.Settings, f).(string); ok {
 					place(other)
 				}
 			}
@@ -107,6 +107,14 @@ func (a applier) plan(o Object, old settings.Object, moved func(string) (bool, e
 		w.step.Action, w.step.Note, w.Rates = Unchanged, "skipped, because the account is not waiting to move", nil
 		return w, err
 	}
+	var stored schema.Fields
+	if old.JSON != nil {
+		stored = old.Settings
+	}
+	o, lacking, err := o.withStoredSecrets(stored)
+	if err != nil {
+		return w, err
+	}
 	named, pinned, err := o.over(old)
 	if err != nil {
 		return w, err
@@ -118,17 +126,22 @@ func (a applier) plan(o Object, old settings.Object, moved func(string) (bool, e
 	}
 	request := client.ObjectRequest{Method: http.MethodPut, ID: o.ID}
 	s, patch := &w.step, named.Patch()
-	if s.Note = note; old.JSON != nil {
+	if s.Note = joined(note, lacking); old.JSON != nil {
 		s.Action, s.Changes, patch = Unchanged, settings.Diff(old.Settings, named), named.Unlike(old.Settings).Patch()
 		if request.Method = http.MethodPatch; pinned || len(kept) > 0 { // someone may add an entry meanwhile
 			request.IfMatch = old.ETag
 		}
 	}
-	if len(s.Changes) > 0 {
-		s.Action = Changed
+	for i, c := range s.Changes {
+		if s.Action = Changed; slices.Contains(o.referring, c.Name) {
+			s.Changes[i].Old, s.Changes[i].New = hidden, hidden
+		}
 	}
 	for _, f := range named.Where(func(f *schema.Field) bool { return f.Secret }) {
 		patch[f.Name], w.secret = o.Settings[f.Name], true // a password cannot be read back
+	}
+	if o.AcceptWeakPassword && w.secret {
+		patch[client.AcceptWeakPassword] = true
 	}
 	if old.JSON == nil || len(patch) > 0 {
 		request.Settings, err = json.Marshal(patch)
@@ -207,6 +220,9 @@ func (o Object) over(old settings.Object) (named schema.Fields, pinned bool, err
 			return strings.HasPrefix(fmt.Sprint(id), o.ReplaceGroups) || slices.Contains(groups, id)
 		})
 		given["groups"], pinned = append(kept, groups...), true
+	}
+	if zone := old.Settings.Named("time_zone"); zone != nil && zone.IsSet() && given[zone.Name] == zoneName(zone.String()) {
+		given[zone.Name] = zone.String() // the cluster has added the offsets
 	}
 	if o.keepsLock(old) {
 		delete(given, "locked")

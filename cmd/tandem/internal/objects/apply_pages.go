@@ -113,14 +113,14 @@ func (a applier) commit(writes []write) (stopped error) {
 func (w *write) note(made client.Object, dryRun bool) {
 	if made.ETag == w.etag && w.step.Action == Unchanged {
 		if dryRun && w.secret {
-			w.step.Note = "a dry run does not compare the password"
+			w.step.Note = joined(w.step.Note, PasswordNotCompared)
 		}
 		return
 	}
 	if w.step.Index = made.Index; !w.secret {
 		return
 	}
-	w.step.Note = "with its password"
+	w.step.Note = joined(w.step.Note, "with its password")
 	if k := w.Entity.Kind; w.step.Action == Unchanged && (k == core.SubjectPhone || k == core.SubjectMapping || k == core.SubjectRouting) {
 		w.step.Action = Changed
 	}

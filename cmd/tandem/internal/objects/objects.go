@@ -1,11 +1,12 @@
 // Package objects reads a file of business objects (entities, parameters and payments) and updates a cluster to match
-// the file.
+// the file. [Export] writes such a file.
 //
-// It never deletes anything. Objects and settings that the file does not mention stay unchanged, and so do numbers that
-// were added to a list by hand. Applying a file a second time changes nothing. That includes payments, because each
-// payment has an idempotency key. The file uses the API's field names.
+// Only [Drift.Prune] removes anything. Otherwise, objects and settings that the file does not mention stay unchanged, and
+// so do numbers that were added to a list by hand. Applying a file a second time changes nothing. That includes payments,
+// because each payment has an idempotency key. The file uses the API's field names.
 //
 //	doc, err := objects.Load("objects.toml")
+//	err = doc.Resolve(os.Getenv)
 //	err = doc.Apply(ctx, client, objects.Options{Report: func(s objects.Step) { ... }})
 package objects
 
@@ -65,6 +66,10 @@ type Object struct {
 	// ReplaceMembers lets the document remove entries from a number group, a deny list of networks, the groups of a
 	// number list, or one of the blockLists, even if these entries block calls.
 	ReplaceMembers bool
+	// AcceptWeakPassword lets a phone have a password that is easy to guess; see [client.AcceptWeakPassword].
+	AcceptWeakPassword bool
+
+	referring []string // the settings that the file gives by reference
 }
 
 // Parameter is a system parameter's value.
@@ -105,6 +110,10 @@ func (o *Object) Describe(d *schema.Description) {
 	if k := o.Entity.Kind; k == core.SubjectNumberList || k == core.SubjectNumberGroup || k == core.SubjectNetworkList || outlineOf(o.Entity).blockLists != nil {
 		schema.Add(d, 8, "replace_members", &o.ReplaceMembers, schema.Bool,
 			"Remove the entries that the file lacks, even if they block calls")
+	}
+	if o.Entity.Kind == core.SubjectPhone {
+		schema.Add(d, 9, client.AcceptWeakPassword, &o.AcceptWeakPassword, schema.Bool,
+			"Accept a weak password if the account allows only fixed addresses")
 	}
 }
 
@@ -196,8 +205,10 @@ func Parse(name string, text []byte) (doc Document, _ error) {
 // same title.
 func (d *Document) read(title string, table map[string]any) (id string, _ error) {
 	var own, settings schema.Fields
+	var wrongSecret error
+	checkable := table
 	switch e := fsm.EntityNamed(strings.ReplaceAll(title, "_", " ")); {
-	case title == "parameter":
+	case title == parameterTable:
 		own = schema.Of(grow(&d.Parameters, Parameter{}))
 	case title == "topup":
 		own = schema.Of(grow(&d.TopUps, TopUp{}))
@@ -207,14 +218,15 @@ func (d *Document) read(title string, table map[string]any) (id string, _ error)
 		own = schema.Of(grow(&d.Reconciliations, Reconciliation{}))
 	case e != nil && e.Path != "":
 		own, settings = schema.Of(grow(&d.Objects, Object{Entity: e, Settings: table})), namedIn(e, table)
+		checkable, wrongSecret = withoutReferences(e, table)
 	default:
 		return "", fmt.Errorf("%w: see tandem help apply for the file format", schema.ErrUnknown)
 	}
-	_, err := slices.Concat(own, settings).Import(table)
+	_, err := slices.Concat(own, settings).Import(checkable)
 	for _, f := range own {
 		delete(table, f.Name)
 	}
-	return own[0].String(), cmp.Or(err, own.Check())
+	return own[0].String(), cmp.Or(wrongSecret, err, own.Check())
 }
 
 // grow appends an element to a list and returns a pointer to the new element.

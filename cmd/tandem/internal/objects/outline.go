@@ -13,6 +13,7 @@ type outline struct {
 	index      schema.Index
 	refs       schema.Fields // the settings that refer to other objects
 	blockLists []string      // the names of the settings that list what is blocked, such as deny_callee
+	secrets    []place
 }
 
 var outlines = outlineAll()
@@ -21,7 +22,11 @@ func outlineAll() (all [core.SubjectKinds]outline) {
 	for _, e := range fsm.Entities() {
 		fields := e.Fields()
 		o := outline{index: fields.Index(), refs: fields.Where(func(f *schema.Field) bool { return f.Ref != "" })}
+		_, hasURLs := e.New("").(core.URLRecord)
 		for _, f := range fields {
+			if url := hasURLs && (f.Name == "url" || f.Name == "directory" || f.Name == "steps"); url || f.Secret {
+				o.secrets = append(o.secrets, place{setting: f.Name, url: url})
+			}
 			if access.ListsBlocks(e.Kind, f) {
 				o.blockLists = append(o.blockLists, f.Name)
 			}
@@ -37,4 +42,12 @@ func outlineOf(e *core.Entity) outline { return outlines[e.Kind] }
 // namedIn returns blank settings of an entity, which include those that a patch names.
 func namedIn(e *core.Entity, patch map[string]any) schema.Fields {
 	return outlineOf(e).index.InUse(e.New(""), patch)
+}
+
+// valueOf returns the value that a patch gives to a setting, or nil.
+func valueOf(patch map[string]any, f *schema.Field) any {
+	if part, nested := patch[f.Part.Name].(map[string]any); nested {
+		return part[f.Name]
+	}
+	return patch[f.Path()]
 }

@@ -15,6 +15,7 @@ type Object struct {
 	client.Object
 	ID       string
 	Settings schema.Fields
+	Members  map[string]any // the decoded JSON, which also has the status
 }
 
 // Collection reads and writes the objects of one entity through the API. If a request fails, all settings of the
@@ -82,7 +83,8 @@ func (c Collection) decode(raw client.Object, failed error) (Object, error) {
 	if failed != nil {
 		return o, failed
 	}
-	members, err := schema.Decode(o.JSON)
-	o.ID, _ = members[c.entity.Key].(string)
-	return o, errors.Join(err, o.Settings.Load(members))
+	var err error
+	o.Members, err = schema.Decode(o.JSON)
+	o.ID, _ = o.Members[c.entity.Key].(string)
+	return o, errors.Join(err, o.Settings.Load(o.Members))
 }
