@@ -203,7 +203,7 @@ func TestApplyAcceptsWeakPassword(t *testing.T) {
 
 func TestSeveralGateways(t *testing.T) {
 	s := driftSandbox(t)
-	s.must("gateway create out2 --role routing --account telco --addrs 192.0.2.3 --priority 5")
+	s.must("gateway create out2 --role routing --account telco --addrs 192.0.2.3 --priority 5 --prefixes 49")
 	before := s.objects()
 	for line, code := range map[string]int{
 		"in out nowhere --max-calls 9": 1, "out in --priority 9": 2, "out out2 --password new": 2, "out out --max-calls 9": 2, "out out2 --max-calls 9 --dry-run": 0,

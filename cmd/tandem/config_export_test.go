@@ -12,10 +12,9 @@ import (
 
 	"tandem/cmd/tandem/internal/objects"
 	"tandem/fsm"
-	"tandem/fsm/alarms"
 	"tandem/fsm/core"
+	"tandem/fsm/members"
 	"tandem/fsm/schema"
-	"tandem/fsm/stir"
 	"tandem/node/call/passport/passporttest"
 )
 
@@ -49,7 +48,10 @@ func (s *sandbox) settings() map[string]string {
 		}
 		for _, p := range core.Registry() {
 			value, set := st.ParameterValue(p.Name)
-			all[p.Name] = fmt.Sprint(value, set)
+			if !set {
+				value = st.ParameterDefault(&p)
+			}
+			all[p.Name] = fmt.Sprint(value, !set && st.DefaultIsProvisional(&p))
 		}
 	})
 	return all
@@ -59,6 +61,7 @@ func (s *sandbox) settings() map[string]string {
 // an empty cluster the same settings.
 func CheckExport(t *testing.T, setup []core.Body, next func(*fsm.State) []core.Body, steps int) {
 	s := newSandbox(t, false)
+	s.commit(&members.NodeUp{Node: "n1", Incarnation: 2, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "10.0.0.1"}}})
 	for _, body := range setup {
 		s.commit(body)
 	}
@@ -72,15 +75,14 @@ func CheckExport(t *testing.T, setup []core.Body, next func(*fsm.State) []core.B
 			}
 		}
 	}
+	s.commit(&core.SetParameter{Name: "HISTORY_DISK_BUDGET", Value: "0"}) // a sandbox cannot measure its history
 	// The API would reject these objects of the catalog.
 	root := passporttest.NewRoot("root")
 	signer := root.Signer(time.Hour)
-	s.commit(&fsm.Put{Record: &stir.SigningKey{ID: "own", URL: "https://10.0.2.9/own.pem", Certificate: signer.PEM()}})
-	s.commit(&fsm.Put{Record: &stir.TrustList{ID: "country", Certificates: root.PEM()}})
-	s.commit(&fsm.Put{Record: &alarms.AlarmRule{ID: "probe", Metric: "routing-asr", Threshold: 5}})
-	s.commit(&core.SetParameter{Name: "API_RATE_LIMIT", Value: "10000"})
-	s.write(map[string]string{"awkward.toml": awkwardValues})
-	s.must("apply -f awkward.toml\napply -f awkward.toml")
+	s.write(map[string]string{"awkward.toml": fmt.Sprintf(`signing_key = [{id = "own", certificate = %q, private_key = %q}]
+		trust_list = [{id = "country", certificates = %q}]
+		alarm_rule = [{id = "odd", metric = "routing-asr", threshold = 5}]`, signer.PEM(), signer.KeyPEM(), root.PEM()) + awkwardValues})
+	s.must("alarm rule rm probe --yes\napply -f awkward.toml")
 	exported := s.output("config export", 0)
 	for _, table := range objects.Tables() {
 		if !strings.Contains(exported, "[["+table+"]]") {
@@ -100,6 +102,7 @@ func CheckExport(t *testing.T, setup []core.Body, next func(*fsm.State) []core.B
 	empty := newSandbox(t, false)
 	empty.write(map[string]string{"all.toml": exported})
 	empty.env = secretsOf(s, exported, signer.KeyPEM())
+	empty.env["TANDEM_TOKEN"] = strings.TrimSpace(empty.output("user token create all --role admin --may-listen --may-call --quiet", 0))
 	empty.must("apply -f all.toml\napply -f all.toml --dry-run --exit-code")
 	if d := cmp.Diff(s.settings(), empty.settings()); d != "" {
 		t.Errorf("the empty cluster has other settings:\n%s", d)
@@ -139,6 +142,7 @@ const awkwardValues = `
 parameter = [{name = "TIME_ZONE", value = "America/New_York"}, {name = "SS_ACCESS_IP_CHECK", value = "1"}]
 number_list = [{name = "Odd.list_1", numbers = ["007", "*21#", "4420709*", "1", "2", "3", "4", "5", "6"]}]
 channel = [{id = "Chat.1", url = "https://hooks.example.com/T0PSECRET?a=b", password = "T0PSECRET-key"}]
+fraud_rule = [{id = "sim-box", disabled = false, max_short = 0}, {id = "expensive-at-night", hours = ""}]
 phone = [{number = "0042", account = "odd", password = "T0PSECRET-pin"}]
 menu = [{id = "odd", steps = [{name = "ask", action = "ask", value = "` + menuHook + `"}]}]
 calendar = [{id = "odd", zone = "Asia/Kolkata", special = [{date = "2030-12-25", name = "It's a day"}]}]

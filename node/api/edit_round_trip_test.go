@@ -27,7 +27,7 @@ func CheckRoundTrips(t *testing.T, setup []core.Body) {
 	signer, admin := root.Signer(time.Hour), &testBrowser{world: w, ticket: w.token(client.RoleAdmin)}
 	admin.run(fmt.Sprintf(`PATCH /signing-keys/own {"certificate":%q,"private_key":%q}
 		PATCH /trust-lists/country {"certificates":%q}
-		PATCH /alarm-rules/probe {"metric":"routing-asr","threshold":5}
+		DELETE /alarm-rules/probe
 		PATCH /accounts/acme {"time_zone":"Europe/Berlin"}
 		PATCH /calendars/work {"zone":"Ship +01:00 1774746000=+02:00"}
 		PATCH /phones/4410001 {"password":"correct-horse-7"}

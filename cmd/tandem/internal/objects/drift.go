@@ -90,10 +90,16 @@ func (d *Drift) surveyParameters(a applier, described []Parameter) error {
 func (d *Drift) survey(a applier, e *core.Entity, described map[core.Subject][]Object) error {
 	var found []extra
 	provided := map[string]bool{} // the users of identity providers
+	initial := builtIn(e)
 	err := eachObject(a.ctx, a.c, e, true, func(stored settings.Object) (err error) {
-		x := extra{entity: e, id: stored.ID, etag: stored.ETag}
+		x, changed := extra{entity: e, id: stored.ID, etag: stored.ETag}, stored.Settings
+		if first := initial[x.id]; first != nil { // what a new cluster has is no drift
+			if changed = changed.Unlike(first); len(changed) == 0 {
+				return nil
+			}
+		}
 		if given := described[core.Subject{Kind: e.Kind, ID: stored.ID}]; given != nil {
-			if x.settings, err = a.extraSettings(given, stored); x.settings == nil {
+			if x.settings, err = a.extraSettings(given, stored, changed); x.settings == nil {
 				return err
 			}
 		}
@@ -118,13 +124,13 @@ func (d *Drift) survey(a applier, e *core.Entity, described map[core.Subject][]O
 	return err
 }
 
-// extraSettings compares a stored object with its descriptions, of which each document can have one.
-func (a applier) extraSettings(given []Object, stored settings.Object) (extras []extraSetting, _ error) {
+// extraSettings compares some settings of a stored object with its descriptions, of which each document can have one.
+func (a applier) extraSettings(given []Object, stored settings.Object, some schema.Fields) (extras []extraSetting, _ error) {
 	if slices.ContainsFunc(given, func(o Object) bool { return o.UntilMoved != "" || o.UpdateOnly != nil }) {
 		return nil, nil // the document does not claim to describe the whole object
 	}
 	e := given[0].Entity
-	for _, f := range stored.Settings {
+	for _, f := range some {
 		if !f.IsSet() || f.Required || e.Kind == core.SubjectRateTable && f.Name == "deck" { // an import of rates stores the deck's layout
 			continue
 		}

@@ -62,7 +62,9 @@ func Export(ctx context.Context, c *client.Client, o ExportOptions) ([]byte, err
 		}
 		o.Progress(i, len(all))
 		bulky := slices.ContainsFunc(e.Fields(), func(f *schema.Field) bool { return f.Bulky })
-		if err := eachObject(ctx, c, &e, bulky, func(stored settings.Object) error { return o.write(out, &e, stored) }); err != nil {
+		initial := builtIn(&e)
+		write := func(stored settings.Object) error { return o.write(out, &e, stored, initial[stored.ID]) }
+		if err := eachObject(ctx, c, &e, bulky, write); err != nil {
 			return nil, fmt.Errorf("%s: %w", core.Plural(e.Name()), err)
 		}
 	}
@@ -132,8 +134,9 @@ func belongsToCard(o settings.Object) bool {
 	return o.Members["is_card"] == true || o.Members["card"] != nil
 }
 
-// write writes the table of one object, with its settings in the order in which forms show them.
-func (o ExportOptions) write(out *bytes.Buffer, e *core.Entity, stored settings.Object) error {
+// write writes the table of one object, with its settings in the order in which forms show them. If a new cluster has the
+// object too, initial holds its settings there.
+func (o ExportOptions) write(out *bytes.Buffer, e *core.Entity, stored settings.Object, initial schema.Fields) error {
 	fmt.Fprintf(out, "[[%s]]\n", tableOf(e))
 	if err := WriteSetting(out, e.Key, stored.ID); err != nil {
 		return err
@@ -149,6 +152,8 @@ func (o ExportOptions) write(out *bytes.Buffer, e *core.Entity, stored settings.
 		switch {
 		case f.Secret && (f.Name != "password" || stored.Members["has_password"] == true):
 			value = o.referenceTo(e, stored.ID, place{setting: f.Name})
+		case value == nil && initial != nil && initial.Numbered(f.Number).IsSet():
+			value = zeroOf(f)
 		case value == nil:
 			continue
 		case f.Format == "time-zone" && f.IsSet():
@@ -159,6 +164,19 @@ func (o ExportOptions) write(out *bytes.Buffer, e *core.Entity, stored settings.
 		}
 	}
 	return out.WriteByte('\n')
+}
+
+// zeroOf returns the value that clears a setting, because TOML has no null.
+func zeroOf(f *schema.Field) any {
+	switch {
+	case f.Items > 0:
+		return []any{}
+	case f.Kind == schema.KindBoolean:
+		return false
+	case f.Kind == schema.KindInteger:
+		return 0
+	}
+	return ""
 }
 
 // referenceTo returns an optional reference with a name such as PHONE_1001_PASSWORD, which no other secret has.

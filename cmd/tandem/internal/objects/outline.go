@@ -5,6 +5,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
+	"tandem/node/client"
 )
 
 // outline holds what all objects of an entity have in common. Listing all settings again for each object would cost more than
@@ -38,6 +39,15 @@ func outlineAll() (all [core.SubjectKinds]outline) {
 
 // outlineOf returns the outline of an entity, which the caller must not change.
 func outlineOf(e *core.Entity) outline { return outlines[e.Kind] }
+
+// builtIn returns the settings of the objects of an entity that a new cluster has, such as the first fraud rules, by ID.
+func builtIn(e *core.Entity) map[string]schema.Fields {
+	all := map[string]schema.Fields{}
+	for _, r := range fsm.New(fsm.Config{}).Records(e, "", client.MaxBatch) {
+		all[r.Subject().ID] = schema.Of(r)
+	}
+	return all
+}
 
 // namedIn returns blank settings of an entity, which include those that a patch names.
 func namedIn(e *core.Entity, patch map[string]any) schema.Fields {
