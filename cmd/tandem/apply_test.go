@@ -31,8 +31,8 @@ phone = [{number = "1001", account = "acme"}]
 user = [{id = "olga", role = "viewer"}]
 `
 
-const strayChanges = `gateway set out --max-calls 7
-	gateway create stray --role mapping --account acme --addrs 192.0.2.99
+const manualChanges = `gateway set out --max-calls 7
+	gateway create spare --role mapping --account acme --addrs 192.0.2.99
 	gateway group create uncovered
 	gateway set in --deny-callee 33 --max-cps 3
 	account set acme --locked --block-callee 4490,4491
@@ -78,14 +78,14 @@ func (s *sandbox) differences(line string) (rows []string) {
 
 func TestDriftAndPrune(t *testing.T) {
 	s := driftSandbox(t)
-	s.must(strayChanges)
+	s.must(manualChanges)
 	s.write(map[string]string{"more": `number_list = [{name = "whitelist", numbers = ["4403"]}, {name = "barred", numbers = ["4404"]}]`})
 	reseller, portal := s.tenantToken(access.RoleReseller, "north"), s.tenantToken(access.RolePortal, "acme")
 	s.must("apply -f more\naccount create north.shop --type customer --currency USD --reseller north --token " + reseller +
 		"\nphone set 1001 --do-not-disturb --forward-busy 4420 --token " + portal)
 	before := s.objects()
 	out := s.output("apply -f f --dry-run", 0)
-	for _, want := range []string{"max_calls 7 is not in the files", "stray", "block_callee entries 4491", "left alone: 3"} {
+	for _, want := range []string{"max_calls 7 is not in the files", "spare", "block_callee entries 4491", "left alone: 3"} {
 		if !strings.Contains(out, want) || strings.Contains(out, "north") || strings.Contains(out, "uncovered") {
 			t.Errorf("want %q in:\n%s", want, out)
 		}
@@ -96,7 +96,7 @@ func TestDriftAndPrune(t *testing.T) {
 		t.Errorf("without --yes: %v\n%s", s.changesSince(before), out)
 	}
 	removed := []string{
-		"removed user temp", "removed mapping gateway stray", "removed mapping gateway rich-in", "removed mapping gateway in max_cps",
+		"removed user temp", "removed mapping gateway spare", "removed mapping gateway rich-in", "removed mapping gateway in max_cps",
 		"removed routing gateway out max_calls", "removed account m-shop", "removed account a-dealer", "removed rate table a-table",
 		"removed number list whitelist numbers entries", "removed account z-dealer",
 	}
@@ -113,7 +113,7 @@ func TestDriftAndPrune(t *testing.T) {
 	}
 	after := s.objects()
 	for name, want := range map[string]bool{
-		`mapping gateway "stray"`: false, `routing gateway "out" max_calls`: false, `account "z-dealer"`: false,
+		`mapping gateway "spare"`: false, `routing gateway "out" max_calls`: false, `account "z-dealer"`: false,
 		`account "north.shop"`: true, `phone "1001" forward_busy`: true, `gateway group "uncovered"`: true, `account "acme" locked`: true,
 	} {
 		if _, has := after[name]; has != want {
@@ -137,9 +137,9 @@ func (s *sandbox) tenantToken(role, account string) string {
 
 // What has changed between the plan and its execution stays, and the run fails.
 func TestPruneStopsAtLaterChanges(t *testing.T) {
-	for _, later := range []string{"gateway set stray --max-calls 1", "gateway set out --max-calls 8", "account topup empty 1"} {
+	for _, later := range []string{"gateway set spare --max-calls 1", "gateway set out --max-calls 8", "account topup empty 1"} {
 		s := driftSandbox(t)
-		s.must("gateway set out --max-calls 7\ngateway create stray --role mapping --account acme --addrs 192.0.2.99\naccount create empty --type customer --currency USD")
+		s.must("gateway set out --max-calls 7\ngateway create spare --role mapping --account acme --addrs 192.0.2.99\naccount create empty --type customer --currency USD")
 		c, err := client.New(client.Config{Addrs: []string{s.url}, Token: s.tokens[client.RoleAdmin]})
 		s.check(err)
 		doc, err := objects.Load("f")

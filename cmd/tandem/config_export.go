@@ -16,7 +16,7 @@ import (
 func (a *app) configExportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "export", Args: cobra.NoArgs, Short: "Print the cluster's objects and parameters as TOML for tandem apply",
-		Long: "Prints the settings of all objects, and the parameters that have been set. Secrets appear only as references.\n" +
+		Long: "Prints the settings of all objects, and the parameters that have been changed. Secrets appear only as references.\n" +
 			"Rates, money, calling cards, tokens and uploaded files are not included. See tandem help drift.",
 		Example: "  tandem config export --kind mapping_gateway,routing_gateway",
 		PreRun:  a.AllowTimeForFiles,

@@ -195,7 +195,7 @@ func (x resource[R, S, T]) dropReadOnly(given map[string]any, id string) error {
 	return nil
 }
 
-// dropFields removes the keys of a struct's JSON from an object, except for those of the embedded struct of settings.
+// dropFields removes the keys of a struct's JSON from an object, except for the keys of its embedded settings.
 func dropFields(given map[string]any, of, settings reflect.Type) {
 	for f := range of.Fields() {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); !f.Anonymous {

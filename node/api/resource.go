@@ -37,7 +37,7 @@ type resource[R core.Record, S client.Settings, T any] struct {
 	forList func(context.Context) func(*fsm.State, R, *T)
 	// prepare does the work on a changed object that the state machine cannot do, such as encrypting a password.
 	prepare func(r R, given map[string]any) error
-	// option is a key of the body that is no setting. Only the staff may send it, and prepare reads it.
+	// option is a key of the body that is not a setting. Only the staff may send it, and prepare reads it.
 	option, optionHelp string
 	// samePassword reports whether two versions of an object have the same password, although it was encrypted twice.
 	samePassword func(old, next R) bool

@@ -20,7 +20,6 @@ type Parameter struct {
 	About      string   `json:"about" doc:"What the parameter changes"`
 	Aliases    []string `json:"aliases,omitempty" nullable:"false" doc:"Other names that are accepted for the parameter"`
 
-	Explicit    bool `json:"explicit,omitempty" doc:"True if the parameter has been set, even to its default"`
 	Provisional bool `json:"provisional,omitempty" doc:"True if the parameter is unset, and setting it to the value in force makes a difference, now or after an upgrade"`
 }
 

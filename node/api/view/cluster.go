@@ -86,7 +86,7 @@ func Parameter(st *fsm.State, p *core.Parameter) client.Parameter {
 		Name: p.Name, Value: value, Default: usual, Changed: value != usual, VOSDefault: p.VOSDefault, Group: p.Group,
 		Kind: nameOf(parameterKinds(), int(p.Kind)), Unit: p.Unit, Range: p.Range(), About: p.About, Aliases: p.Aliases,
 		Label: p.Label, Example: p.Example, Level: string(p.Level), Choices: p.Choices,
-		Explicit: set, Provisional: !set && st.DefaultIsProvisional(p),
+		Provisional: !set && st.DefaultIsProvisional(p),
 	}
 }
 

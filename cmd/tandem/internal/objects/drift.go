@@ -16,7 +16,7 @@ import (
 // Drift is what a cluster has beyond some documents, and would still have after they are applied. It covers only the kinds of
 // object that occur in the documents.
 type Drift struct {
-	// OfTenants counts the objects and settings that are no drift, because customers, resellers or identity providers made them.
+	// OfTenants counts the objects and settings that do not count as drift, because customers, resellers or identity providers made them.
 	OfTenants int
 
 	parameters []Step
@@ -93,7 +93,7 @@ func (d *Drift) survey(a applier, e *core.Entity, described map[core.Subject][]O
 	initial := builtIn(e)
 	err := eachObject(a.ctx, a.c, e, true, func(stored settings.Object) (err error) {
 		x, changed := extra{entity: e, id: stored.ID, etag: stored.ETag}, stored.Settings
-		if first := initial[x.id]; first != nil { // what a new cluster has is no drift
+		if first := initial[x.id]; first != nil { // what a new cluster has does not count as drift
 			if changed = changed.Unlike(first); len(changed) == 0 {
 				return nil
 			}

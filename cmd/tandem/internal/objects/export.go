@@ -73,8 +73,11 @@ func Export(ctx context.Context, c *client.Client, o ExportOptions) ([]byte, err
 
 func exportParameters(ctx context.Context, c *client.Client, out *bytes.Buffer) error {
 	list, err := c.Parameters(ctx)
+	oldest := fsm.New(fsm.Config{Level: fsm.MinLevel})
 	for _, p := range list.Items {
-		if err != nil || !p.Explicit && !p.Changed {
+		known, unknown := core.LookupParameter(p.Name)
+		pinned := unknown == nil && oldest.DefaultIsProvisional(&known) && !p.Provisional // even its default must be set
+		if err != nil || !p.Changed && !pinned {
 			continue
 		}
 		if p.Kind == "zone" {
@@ -97,7 +100,7 @@ func zoneName(stored string) string {
 }
 
 // eachObject calls visit for the objects of an entity in the order of their IDs. It leaves out what belongs to calling cards,
-// which is no configuration. Unless whole is set, the objects are as in a list: without ETags, bulky settings and secrets in URLs.
+// which is not configuration. Unless whole is set, the objects are as in a list: without ETags, bulky settings and secrets in URLs.
 func eachObject(ctx context.Context, c *client.Client, e *core.Entity, whole bool, visit func(settings.Object) error) error {
 	objects := settings.Of(c, e)
 	for q := (client.ObjectQuery{Page: cli.Page(0)}); ; {

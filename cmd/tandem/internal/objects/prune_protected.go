@@ -143,7 +143,7 @@ func protectSetting(kind core.SubjectKind, o settings.Object, f *schema.Field, p
 		is("deny_routes header_rules home_area lock_overdue port tech_prefix"):
 		return blocksCalls
 	case f.Kind == schema.KindInteger, f.Kind == schema.KindDuration, f.Kind == schema.KindAmount, is("group mode check_rate suspend_poor"):
-		return "" // limits and the choice of routes are no blocks
+		return "" // limits and the choice of routes are not blocks
 	}
 	if by := access.EnforcerOf(kind, f); by == access.EnforcedByState || by == access.EnforcedByAPI {
 		return blocksCalls

@@ -66,7 +66,7 @@ func (r reference) read(d *Document, env func(string) string) (secret string, er
 	return secret, nil
 }
 
-// Secret returns the secret to which the value of a flag refers, or the value itself if it is no reference.
+// Secret returns the secret to which the value of a flag refers, or the value itself if it is not a reference.
 func Secret(text string, env func(string) string) (string, error) {
 	r, ok := referenceIn(text)
 	if !ok {
