@@ -45,7 +45,10 @@ func TestNodesByName(t *testing.T) {
 			nodes = append(nodes, withHosts(name, fmt.Sprint(name, "-", round), "serve", "--config", filepath.Join("cluster", name, "tandem.toml")))
 		}
 		for i, p := range nodes {
-			p.awaitLog(fmt.Sprintf("127.0.0.%d:7946", addresses+i+1))
+			within(t, 30*time.Second, "the node has resolved its name", func() (bool, string) {
+				log, _ := os.ReadFile(p.log) // start has created it
+				return strings.Contains(string(log), fmt.Sprintf("cluster  127.0.0.%d:7946", addresses+i+1)), tail(p.log)
+			})
 		}
 		for _, name := range []string{"n1", "n2", "n3", "cli"} {
 			publish(name, addresses, addresses)
