@@ -144,12 +144,16 @@ func errorsIn(n ast.Node, path string) []string {
 	return nil
 }
 
-// requiredIn returns the hint that n sets, or, in the packages that define alarms, the alarm texts that n sets.
+// requiredIn returns the hint or the problem that n sets, or, in the packages that define alarms, the alarm texts that n sets.
 func requiredIn(n ast.Node, alarms bool) []ast.Expr {
 	switch n := n.(type) {
 	case *ast.CallExpr:
 		if f, ok := n.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "WithHint" {
 			return n.Args[:1]
+		}
+	case *ast.AssignStmt: // why an online payment is unmatched
+		if last := len(n.Lhs) - 1; len(n.Rhs) == last+1 && types.ExprString(n.Lhs[last]) == "p.Problem" {
+			return n.Rhs[last:]
 		}
 	case *ast.KeyValueExpr:
 		if k, ok := n.Key.(*ast.Ident); ok && alarms && slices.Contains([]string{"text", "meaning", "next"}, strings.ToLower(k.Name)) {

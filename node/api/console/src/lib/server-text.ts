@@ -1,6 +1,6 @@
 // Texts that the server writes in English: errors, hints, alarms and the reasons for rejected calls.
 import { settingNamed } from "./field-names";
-import { catalogue, language, localTimes, t } from "./text";
+import { catalogue, label, language, localTimes, t } from "./text";
 
 /** commandLine matches the parts of a hint that apply only to the command line or the API. The console hides them. */
 const commandLine = /(^|: )(tandem|systemctl|journalctl|chronyc|ip) .*$| \(--[^)]*\)/g;
@@ -31,6 +31,8 @@ function translate(text: string): string {
     const values = pattern.exec(text);
     if (values) return translation.replace(/\{(\d)\}/g, (_, i) => translate(values[Number(i) + 1]));
   }
+  const [, kind, name] = /^([A-Za-z ]+) ("[^"]*")$/.exec(text) ?? []; // an object, such as routing gateway "telco"
+  if (kind && /[^ -~]/.test(label(kind))) return `${label(kind)} ${name}`;
   // An error often starts with the value that it is about, or with its context, as in "currency: is required".
   return text.replace(/^("(?:[^"\\]|\\.)*" |.*?: )(.+)/, (_, context, cause) => context + translate(cause));
 }

@@ -1,7 +1,8 @@
 // "New customer", "New carrier" and "New reseller": one form creates the account, its prices, its trunk and its first payment.
 import { useRef, useState } from "preact/hooks";
-import { identity } from "../lib/api";
-import { useGet, useList } from "../lib/data";
+import { identity, type List } from "../lib/api";
+import { get, useGet, useList } from "../lib/data";
+import { acceptWarnings } from "../lib/outcome";
 import { child, to, useRoute } from "../lib/route";
 import type { Item } from "../lib/schema";
 import { ownReseller } from "../lib/session";
@@ -38,6 +39,14 @@ type Kind = {
 const flatRates = (price: string) =>
   new Blob(["Prefix,Rate,Increments\n", ...[..."123456789"].map((prefix) => `${prefix},${price},1/1\n`)]);
 
+/** accountsLike returns the other accounts whose ID or name differs from the given one at most in case. */
+async function accountsLike({ id, name }: Values) {
+  const lists = await Promise.all([id, name].filter(Boolean).map((q) => get<List<Account>>("/accounts", { q, limit: 50 })));
+  const same = (a?: string, b?: string) => !!a && a.toLowerCase() === b?.toLowerCase();
+  const found = lists.flatMap(({ items }) => items).filter((a) => a.id !== id && (same(a.id, id) || same(a.name, name)));
+  return [...new Set(found.map((a) => a.id))];
+}
+
 function Onboarding({ kind, list }: { kind: Kind; list: string }) {
   const steps = useRef(new Steps()).current;
   const [created, setCreated] = useState<{ id: string; currency: string }>();
@@ -63,7 +72,11 @@ function Onboarding({ kind, list }: { kind: Kind; list: string }) {
     return connected;
   }
 
-  const create = async (values: Values) => setDetails(<>{await send(values, steps, setCreated)}</>);
+  async function create(values: Values) {
+    const twins = created ? [] : await accountsLike(values);
+    if (twins.length) await acceptWarnings(twins.map((id) => t("The account {0} has nearly the same ID or the same name.", id)));
+    setDetails(<>{await send(values, steps, setCreated)}</>);
+  }
 
   if (details && created)
     return (

@@ -11,15 +11,17 @@ export function DeckImpact({ of }: { of: Impact }) {
   ]);
   return (
     <Card>
-      <Table
-        rows={rows}
-        columns={[
-          [t("Calls of the last seven days: {0}", of.calls), (row) => row[0]],
-          [t("Revenue"), (row) => row[1], "number"],
-          [t("Cost"), (row) => row[2], "number"],
-          [t("Margin"), (row) => row[3], "number"],
-        ]}
-      />
+      {rows.length > 0 && (
+        <Table
+          rows={rows}
+          columns={[
+            [t("Calls of the last seven days: {0}", of.calls), (row) => row[0]],
+            [t("Revenue"), (row) => row[1], "number"],
+            [t("Cost"), (row) => row[2], "number"],
+            [t("Margin"), (row) => row[3], "number"],
+          ]}
+        />
+      )}
       {of.unpriced > 0 && (
         <p class="notice warn">{t("Calls that are left out because this deck has no rate for them: {0}", of.unpriced)}</p>
       )}

@@ -85,7 +85,7 @@ export function Picker({ id, title, suggest, where, choices, multiple, ...rest }
     else if (step) setActive(Math.max(0, Math.min(offered.length - 1, active + step)));
     else if (event.key === "Enter" && offered[active]) pick(offered[active][0]);
     else if (event.key === "Escape" && open && found) show();
-    else return;
+    else return void (event.key === "Enter" && show()); // or the list would cover the field's error
     event.preventDefault();
   }
 
