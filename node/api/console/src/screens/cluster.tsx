@@ -41,7 +41,11 @@ export function Cluster() {
         <p>{t("Another node becomes the leader. Calls are not affected.")}</p>
       </Action>
       {may("GET /backup") && <Task title={t("Download backup")} run={() => download("/backup", "tandem.backup")} />}
-      <Action title={t("Export all data")} needs="POST /backup/export" run={(body) => download("/backup/export", "tandem.zip", body)}>
+      <Action
+        title={t("Export all data")}
+        needs="POST /backup/export"
+        run={(body) => download("/backup/export", "tandem.zip", body)}
+      >
         <p>{t("The ZIP file has all objects, balances and CDRs in open formats. A new cluster can import it.")}</p>
         <Input
           name="passphrase"
