@@ -5,7 +5,6 @@
 package format
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -14,6 +13,10 @@ import (
 
 // ErrMismatch means that data or a peer has a format that this build cannot use.
 var ErrMismatch = errors.New("the two builds of Tandem are incompatible")
+
+// ErrUnreleased means that data comes from a build before version 0.1.0, which did not name its format. It wraps
+// [ErrMismatch].
+var ErrUnreleased = fmt.Errorf("no release can open the data of a build before version 0.1.0: %w", ErrMismatch)
 
 const (
 	// firstName is the name of level 1. Version 0.1.0 accepts no other name.
@@ -62,8 +65,10 @@ func (l Levels) Check(owner, name string) error {
 	switch level := Level(name); {
 	case l.Has(level):
 		return nil
+	case name == "":
+		return fmt.Errorf("%s names no data format; %w", owner, ErrUnreleased)
 	case level == 0:
-		return fmt.Errorf("%s uses data format %q, which no release of Tandem has written: %w", owner, cmp.Or(name, "unknown"), ErrMismatch)
+		return fmt.Errorf("%s uses data format %q, which no release of Tandem has written: %w", owner, name, ErrMismatch)
 	case level > l.Newest:
 		return fmt.Errorf("%s has feature level %d, but the binary supports at most level %d; run %s or later: %w",
 			owner, level, l.Newest, Release(level), ErrMismatch)

@@ -19,6 +19,7 @@ func TestNames(t *testing.T) {
 func TestCheckNamesTheReleaseToRun(t *testing.T) {
 	for name, want := range map[string]string{
 		Name(1): "run Tandem 0.2 first", Name(2): "", Name(3): "", Name(4): "run the release with feature level 4 or later", "0123": "no release",
+		"": "before version 0.1.0",
 	} {
 		err := Levels{2, 3}.Check("the log", name)
 		if want == "" && err != nil || want != "" && (!errors.Is(err, ErrMismatch) || !strings.Contains(err.Error(), want)) {

@@ -308,6 +308,9 @@ func (a *app) logCommand() *cobra.Command {
 			return err
 		}
 		commands, err := recovery.ReadLog(c.Node.DataDir, *from, *count)
+		if errors.Is(err, format.ErrMismatch) {
+			return err
+		}
 		if err != nil {
 			return &cli.Failure{Code: cli.ExitFailed, What: "cannot read the log in " + c.Node.DataDir, Why: err.Error(), Next: "stop the node first, and check data_dir in " + *file}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cluster/format"
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
 	"tandem/node/client"
@@ -78,6 +79,8 @@ func (f *sourceFlags) open(a *app, place string) (c config.Config, from recovery
 func backupAdvice(err error) string {
 	broken, breaks := errors.AsType[*backup.Break](err)
 	switch d, differs := errors.AsType[*recovery.Difference](err); {
+	case errors.Is(err, format.ErrUnreleased):
+		return cli.ExportOldData
 	case errors.Is(err, backup.ErrUnavailable):
 		return "check the storage's address, credentials and connection, and try again; the backup itself may be intact"
 	case errors.As(err, new(*recovery.Ambiguity)):

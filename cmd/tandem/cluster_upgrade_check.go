@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tandem/cluster/format"
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/render"
 	"tandem/cmd/tandem/internal/upgrade"
@@ -38,6 +39,8 @@ func (a *app) upgradeCheck() *cobra.Command {
 				Code: cli.ExitBreached, What: "version " + buildVersion() + " does not reproduce this cluster's results", Why: err.Error(),
 				Next: "do not upgrade to this binary; report the log entry and both versions as a bug",
 			}
+		case errors.Is(err, format.ErrUnreleased):
+			return err
 		case err != nil:
 			return &cli.Failure{Code: cli.ExitFailed, What: "nothing checked", Why: err.Error(), Next: "check --config, which names a node's configuration file, and the backup's directory, which is named after its sink"}
 		case !checked.Proven():

@@ -38,6 +38,9 @@ type LoggedCommand struct {
 // ReadLog returns the commands of at most count log entries in the data directory of a stopped node. It starts at the
 // index from, or returns the newest entries if from is 0.
 func ReadLog(dir string, from, count uint64) (commands []LoggedCommand, err error) {
+	if _, err := (datadir.Dir{Root: dir}).Level(); err != nil {
+		return nil, err
+	}
 	err = withLog(dir, func(r cluster.Remains, first, last uint64) error {
 		if from == 0 {
 			from = last - min(last, count) + 1

@@ -22,6 +22,9 @@ import (
 	"tandem/node/open"
 )
 
+// ExportOldData is the advice for an error that wraps [format.ErrUnreleased].
+const ExportOldData = "the data is unchanged; export the data of build 508b8565 with its exporter, and import it into a new cluster: tandem help old-data"
+
 // Exit codes of the tandem program.
 const (
 	ExitOK          = 0
@@ -111,6 +114,8 @@ func Explain(err error) *Failure {
 			next = "name the file with --config or TANDEM_CONFIG; tandem init creates it"
 		}
 		return &Failure{Code: ExitFailed, What: err.Error(), Next: next}
+	case errors.Is(err, format.ErrUnreleased):
+		return &Failure{Code: ExitFailed, What: err.Error(), Next: ExportOldData}
 	case errors.Is(err, format.ErrMismatch):
 		return &Failure{Code: ExitFailed, What: err.Error(), Next: "the data is unchanged; keep using the binary that wrote it, and upgrade one release at a time: tandem help cluster"}
 	case errors.Is(err, open.ErrInUse):
