@@ -23,6 +23,7 @@ FROM        ?= 1
 E2E         ?= .
 ROW         ?=
 PREVIOUS    ?= 1fece94b
+OLD         := 508b8565
 
 # All targets use the same build flags, so that each package is compiled only once. The flags leave out file paths,
 # debug information and cgo, which only the race detector needs. They also turn off vet, which `make check` runs.
@@ -220,9 +221,25 @@ upgrade: build planted bin/$(PREVIOUS)/tandem ## upgrade three nodes of the prev
 	@TANDEM_OLD=$(CURDIR)/bin/$(PREVIOUS)/tandem TANDEM_E2E_BIN=$(CURDIR)/bin/tandem TANDEM_PLANTED=$(CURDIR)/bin/planted/tandem \
 		.ci/timed upgrade .ci/alone go test -tags e2e,upgrade -count=1 -v -timeout 30m -run '^TestUpgrade$$' ./cmd/tandem/e2e
 
-bin/$(PREVIOUS)/tandem:
-	source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; git archive $(PREVIOUS) | tar -x -C "$$source"; \
-		go build -C "$$source" -ldflags '-s -w -X main.version=$(PREVIOUS)' -o $(CURDIR)/$@ ./cmd/tandem
+# $(call checkout,COMMIT) continues a recipe's line in a temporary checkout of a commit.
+checkout = source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; git archive $(1) | tar -x -C "$$source"; cd "$$source"
+
+bin/$(PREVIOUS)/tandem bin/$(OLD)/tandem: bin/%/tandem:
+	$(call checkout,$*); go build -ldflags '-s -w -X main.version=$*' -o $(CURDIR)/$@ ./cmd/tandem
+
+# The files in deploy/old-export/testdata compile only as a part of the commit OLD.
+OLD_CHECKOUT = $(call checkout,$(OLD)); cp -r $(CURDIR)/deploy/old-export/testdata/. .
+.PHONY: old-exporter
+old-exporter: ## build bin/tandem-export, which exports the data of build 508b8565; needs the git history
+	$(OLD_CHECKOUT); go build -ldflags '-s -w' -o $(CURDIR)/bin/tandem-export ./cmd/tandem-export
+
+.PHONY: old-data
+old-data: build old-exporter bin/$(OLD)/tandem $(STATICCHECK) ## lint the exporter, and move a cluster and random states of build 508b8565 to this version
+	@.ci/need sipp sip-tester
+	$(OLD_CHECKOUT); go vet ./cmd/tandem-export ./chaos; $(CURDIR)/$(STATICCHECK) ./cmd/tandem-export; \
+		go test -c -o $(CURDIR)/bin/$(OLD)/chaos.test ./chaos
+	@TANDEM_OLD=$(CURDIR)/bin/$(OLD)/tandem TANDEM_EXPORTER=$(CURDIR)/bin/tandem-export TANDEM_E2E_BIN=$(CURDIR)/bin/tandem \
+		.ci/timed old-data .ci/alone go test -tags e2e,upgrade -count=1 -v -timeout 20m -run '^TestOld' ./cmd/tandem/e2e
 
 DUCKDB := duckdb-cli=1.5.1
 DAYS   ?= 400

@@ -101,6 +101,12 @@ func initializedWith(t *testing.T, size int, sip ...string) *lab {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return initializedBy(t, program, size, sip...)
+}
+
+// initializedBy is like initializedWith, for the given program.
+func initializedBy(t *testing.T, program string, size int, sip ...string) *lab {
+	t.Helper()
 	l := &lab{t: t, dir: t.TempDir(), binary: program}
 	for i := range size {
 		l.nodes = append(l.nodes, &member{name: fmt.Sprintf("n%d", i+1), ip: fmt.Sprintf("127.0.0.%d", 61+i)})
@@ -109,22 +115,28 @@ func initializedWith(t *testing.T, size int, sip ...string) *lab {
 	for _, m := range l.nodes {
 		nodes = append(nodes, m.name+"="+m.ip)
 	}
-	l.token = strings.TrimSpace(l.must("init", "--quiet", "--dir", "cluster", "--nodes", strings.Join(nodes, ",")))
-	connect := func(stale bool, addrs ...string) *client.Client {
-		c, err := client.New(client.Config{
-			Addrs: addrs, Token: l.token, Stale: stale, HTTP: &http.Client{Timeout: 20 * time.Second},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return c
-	}
-	l.api = connect(false, l.addrs()...)
+	l.useToken(strings.TrimSpace(l.must("init", "--quiet", "--dir", "cluster", "--nodes", strings.Join(nodes, ","))))
 	for _, m := range l.nodes {
-		m.api = connect(true, m.http())
 		l.configure(m, sip)
 	}
 	return l
+}
+
+// useToken makes the lab's commands and clients use a token.
+func (l *lab) useToken(token string) {
+	connect := func(stale bool, addrs ...string) *client.Client {
+		c, err := client.New(client.Config{
+			Addrs: addrs, Token: token, Stale: stale, HTTP: &http.Client{Timeout: 20 * time.Second},
+		})
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		return c
+	}
+	l.token, l.api = token, connect(false, l.addrs()...)
+	for _, m := range l.nodes {
+		m.api = connect(true, m.http())
+	}
 }
 
 // binary returns the program under test. It is built once, unless TANDEM_E2E_BIN names an existing binary.

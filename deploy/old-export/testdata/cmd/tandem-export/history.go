@@ -1,0 +1,191 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tandem/cluster/wire"
+	"tandem/fsm"
+	"tandem/fsm/access"
+	"tandem/fsm/cards"
+	"tandem/fsm/cdrs"
+	"tandem/fsm/core"
+	"tandem/fsm/dids"
+	"tandem/fsm/ledger"
+	"tandem/fsm/schema"
+	"tandem/node/data/archive"
+	"tandem/node/data/cdr"
+)
+
+// page is the number of rows that are read at once.
+const page = 10_000
+
+// history writes the CDRs, the transfers and the audit trail.
+func (x *exporter) history(ctx context.Context) error {
+	horizon, head := archive.Horizon(x.state), &x.env.Head
+	if err := x.rows.Expire(horizon); err != nil {
+		return err
+	}
+	calls := cdr.Span{First: max(horizon.CDR, 1), Last: head.CDRs}
+	transfers := cdr.Span{First: max(horizon.Transfer, 1), Last: head.Transfers - uint64(len(x.added))}
+	missingCalls, missingTransfers := x.rows.Missing(calls.Last, transfers.Last)
+	if err := x.skipGaps("CDRs", &calls, missingCalls); err != nil {
+		return err
+	}
+	if err := x.skipGaps("transfers", &transfers, missingTransfers); err != nil {
+		return err
+	}
+	if err := x.writeRows(ctx, "history/cdrs.jsonl", calls, cdr.Span{}, nil); err != nil {
+		return err
+	}
+	if err := x.writeRows(ctx, "history/transfers.jsonl", cdr.Span{}, transfers, x.added); err != nil {
+		return err
+	}
+	return x.audit(ctx)
+}
+
+// skipGaps lets a range of rows begin after its last gap, because an export has no gaps.
+func (x *exporter) skipGaps(rows string, all *cdr.Span, gaps []cdr.Span) error {
+	if len(gaps) == 0 {
+		return nil
+	}
+	last := gaps[len(gaps)-1]
+	all.First = last.Last + 1
+	return x.lose(fmt.Sprintf("the %s %d to %d are missing, so all %[1]s before them are left out too", rows, last.First, last.Last),
+		"use another node or backup")
+}
+
+// writeRows writes a range of CDRs or a range of transfers, followed by further transfers.
+func (x *exporter) writeRows(ctx context.Context, name string, calls, transfers cdr.Span, more []ledger.Transfer) (err error) {
+	x.out.write(name, func(add func(object)) {
+		for {
+			someCalls, someTransfers, failed := x.rows.Range(ctx, calls, transfers, page)
+			if err = errors.Join(failed, ctx.Err()); err != nil || len(someCalls)+len(someTransfers) == 0 {
+				break
+			}
+			for _, r := range someCalls {
+				add(x.cdr(r))
+				calls.First = r.Seq + 1
+			}
+			for _, t := range someTransfers {
+				add(x.transfer(t))
+				transfers.First = t.Seq + 1
+			}
+		}
+		for _, t := range more {
+			add(x.transfer(t))
+		}
+	})
+	return err
+}
+
+func (x *exporter) cdr(r cdrs.CDR) object {
+	// A node may have stopped before it had carried out a purge. Later releases have no mode for an erased CDR.
+	if r.Mode == cdrs.ModePurged || slices.ContainsFunc(x.env.Head.Purges, func(p core.Purge) bool { return r.SelectedBy(&p) }) {
+		r = cdrs.CDR{Seq: r.Seq, Mode: cdrs.ModeNone, Started: r.Ended, Ended: r.Ended, At: r.At, Detail: "erased"}
+	}
+	line := fields(&r)
+	drop(line, "Link")
+	rename(line, "Vendor", "Carrier", "Ingress", "MappingGateway", "Egress", "RoutingGateway", "EgressAddr", "DestinationAddr", "Agents", "Resellers")
+	if phone, found := strings.CutPrefix(r.Ingress, core.PhonePrefix); found && r.Mode == cdrs.ModePhone {
+		line["Phone"] = phone
+	}
+	if batch, card := cards.OfAccount(r.Account); x.state.Cards.FindCard(card) != nil {
+		line["Card"], line["CardBatch"] = card, batch
+	}
+	return line
+}
+
+// audit writes the audit trail. A backup has only its newest part, which the state holds.
+func (x *exporter) audit(ctx context.Context) error {
+	var changes []access.Audited
+	x.each(core.RecordAudited, func(_, record any) { changes = append(changes, *record.(*access.Audited)) })
+	if err := x.rows.FillChanges(changes); err != nil {
+		return err
+	}
+	changes = nil
+	err := x.rows.Changes(ctx, x.env.Head.Changes, func(a *access.Audited) bool {
+		changes = append(changes, *a)
+		return true
+	})
+	missing := x.env.Head.Changes - uint64(len(changes))
+	if err == nil && missing > 0 {
+		err = x.lose(fmt.Sprintf("the first %d entries of the audit trail are missing", missing), "use the data directory of a node that has them")
+	}
+	if err != nil {
+		return err
+	}
+	x.out.write("history/audit.jsonl", func(add func(object)) {
+		for seq := range missing { // an audit trail has no gaps
+			add(fields(access.Audited{
+				Seq: seq + 1, At: changes[len(changes)-1].At, Action: core.KindPut, About: core.Subject{Kind: core.SubjectCluster, ID: "cluster"},
+				By: access.Author{Reason: "this entry was missing from the data of build 508b8565"},
+			}))
+		}
+		for _, a := range slices.Backward(changes) {
+			add(change(a))
+		}
+	})
+	return nil
+}
+
+// change converts an entry of the audit trail.
+func change(a access.Audited) object {
+	if before, after := fsm.AuditedRecords(&a); before != nil && after != nil {
+		convertChange(&a, before, after)
+	}
+	if b, isImport := fsm.AuditedCommand(&a).(*dids.Import); isImport {
+		a.After = core.Encode(nil, didImport{b})
+	}
+	if a.Action > core.KindReviewRates { // this kind of command has been removed
+		a.Action--
+	}
+	line := fields(&a)
+	drop(line, "Previous")
+	by, _ := line["By"].(object)
+	rename(by, "Agent", "Reseller")
+	return line
+}
+
+// convertChange encodes the changed settings of an audit entry again.
+func convertChange(a *access.Audited, before, after core.Record) {
+	renameValues(before)
+	renameValues(after)
+	was, is, kind := schema.Of(before), schema.Of(after), a.About.Kind
+	for i, f := range is {
+		switch old := was[i]; {
+		case hasSecretURL(old) || hasSecretURL(f):
+			a.Withheld = append(slices.Clip(a.Withheld), f.Number)
+			old.Reset()
+			f.Reset()
+		case f.Name == "send_identity" && (old.IsSet() || f.IsSet()): // two of its values have swapped their numbers
+			swap := strings.NewReplacer("pass", "disclosed", "disclosed", "pass")
+			_, _ = old.Parse(swap.Replace(old.String())), f.Parse(swap.Replace(f.String())) // both names are valid
+		}
+	}
+	for i, number := range a.Withheld {
+		a.Withheld[i] = renumber(kind, number)
+	}
+	if len(a.Before) > 0 {
+		a.Before = core.Encode(nil, encoded{kind, was})
+	}
+	if len(a.After) > 0 {
+		a.After = core.Encode(nil, encoded{kind, is})
+	}
+}
+
+// didImport is the present encoding of an import of DIDs.
+type didImport struct{ *dids.Import }
+
+// Fields implements [core.Encodable].
+func (b didImport) Fields(c *wire.Codec) {
+	wire.Slice(c, &b.Rows, dids.MaxImportRows, func(c *wire.Codec, n *dids.DID) {
+		old := core.Encode(nil, n)
+		c.Fixed(append(old, 0, 0, 0)) // three fields were added before the end mark, which is a zero too
+	})
+	wire.Slice(c, &b.Only, core.MaxSettings, (*wire.Codec).U16)
+	c.Extra().End()
+}
