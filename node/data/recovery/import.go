@@ -103,7 +103,7 @@ func importWarnings(from *export.Files) []string {
 		return all
 	}
 	all = append(all, "Calls, payments and changes on the source after the log time above are not included.",
-		"The users and tokens are those of the source. The password and token that tandem init has shown work only if the source had no token.",
+		"Sign in with a user or token of the source. The password and token that tandem init has shown work only if the source had no token.",
 		"Recordings and SIP traces are in no export. Only the source can decrypt its recordings, so download those that you need.")
 	if n := from.Manifest.Calls; n > 0 {
 		all = append(all, fmt.Sprintf("Calls in progress during the export: %d. Only the source has their charges.", n))
