@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"tandem/node/client"
 	"tandem/node/data/export"
 	"tandem/node/data/recovery"
+	"tandem/node/data/secrets"
 	"tandem/node/host/charset"
 	"tandem/node/host/config"
 	"tandem/node/host/datadir"
@@ -56,6 +58,12 @@ func (a *app) clusterExport() *cobra.Command {
 		})
 		if err != nil {
 			return fmt.Errorf("nothing exported: %w", err)
+		}
+		if err := a.tryImport(ctx, args[0], passphrase); err != nil {
+			return &cli.Failure{
+				Code: cli.ExitFailed, What: args[0] + " was written, but could not be verified for an import", Why: err.Error(),
+				Next: "keep the source cluster, check its open alarms, and export again",
+			}
 		}
 		return a.showExport(m)
 	})
@@ -100,6 +108,20 @@ func (a *app) verifyExport(ctx context.Context, name string) (export.Manifest, e
 	}
 	defer files.Close()
 	return files.Manifest, files.Verify(ctx)
+}
+
+// tryImport makes the checks of an import, and discards the result.
+func (a *app) tryImport(ctx context.Context, name, passphrase string) error {
+	files, err := a.openExport(name, "checking")
+	if err != nil {
+		return err
+	}
+	defer files.Close()
+	to := export.Target{Passphrase: passphrase}
+	if to.Vault, err = secrets.NewVault([][]byte{[]byte(rand.Text())}); err == nil {
+		_, err = export.Read(ctx, files, to)
+	}
+	return err
 }
 
 func (a *app) showExport(m export.Manifest) error {

@@ -2,8 +2,10 @@ package invoices
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
+	"tandem/billing"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/table"
@@ -12,7 +14,7 @@ import (
 // Carry stores an open invoice that another billing system has issued. It moves no money, because the account's
 // balance must already include the open amount. The invoices of one series must be carried in ascending order.
 //
-// The invoice needs its number, account, dates and totals. Its other fields default to those of a new invoice. Nothing
+// The invoice needs its number, account, dates and totals. Its other fields get the values of a new invoice. Nothing
 // is mailed for it until its next reminder falls due.
 func (s *State) Carry(tx *core.Tx, given *Document) core.Outcome {
 	a := s.ledger.FindAccount(given.Account)
@@ -37,6 +39,9 @@ func (s *State) Carry(tx *core.Tx, given *Document) core.Outcome {
 		return core.Invalidf("totals", "%s is open, but the balance of account %q leaves a debt of only %s for this invoice: the balance must include "+
 			"all open invoices", d.Open().Format(a.Currency), a.ID, max(owed, 0).Format(a.Currency))
 	}
+	if o := checkTotals(&d); o.Code != core.OK {
+		return o
+	}
 	a = s.ledger.EditAccount(tx, a.ID)
 	c := s.customer(a)
 	s.series.Put(k, series{Last: n, Deleted: used.Deleted + n - 1 - used.Last})
@@ -47,6 +52,35 @@ func (s *State) Carry(tx *core.Tx, given *Document) core.Outcome {
 	s.review(a, c, c.nextVisit())
 	s.mails.Remove(d.ID) // the other system has sent the reminders that are already due
 	s.documents.Edit(d.ID).Mails = 0
+	return core.Outcome{}
+}
+
+// checkTotals rejects an invoice whose credit notes could not be booked, because its lines, rates and totals disagree.
+func checkTotals(d *Document) core.Outcome {
+	unit, left := billing.MinorUnit(d.Currency), map[billing.Percent]billing.Amount{}
+	for _, l := range d.Lines {
+		if l.Item.Untaxed() {
+			return core.Invalidf("lines", "only charges can be brought from another system: use the rate 0 for those without tax")
+		}
+		left[l.Rate] = left[l.Rate].Plus(l.Net)
+	}
+	for _, t := range d.Totals {
+		sum, found := left[t.Rate]
+		switch delete(left, t.Rate); {
+		case t.Untaxed:
+			return core.Invalidf("totals", "only charges can be brought from another system: use the rate 0 for those without tax")
+		case t.Rate < 0 || t.Rate > billing.Whole || t.Net < 0 && t.Rate != 0 || t.Net%unit != 0:
+			return core.Invalidf("totals", "each total needs a rate from 0 to 100, and a net amount that is a multiple of %s, and is negative only at the rate 0", unit.Format(d.Currency))
+		case !found || sum != t.Net:
+			return core.Invalidf("totals", "the rate %s needs exactly one total, whose net amount is the sum of its lines", t.Rate)
+		case t.Tax != taxOn(t.Net, t.Rate, unit):
+			return core.Invalidf("totals", "the tax at the rate %s must be %s: put a rounding difference into a line with the rate 0",
+				t.Rate, taxOn(t.Net, t.Rate, unit).Format(d.Currency))
+		}
+	}
+	if len(left) > 0 {
+		return core.Invalidf("totals", "the rate %s needs exactly one total, whose net amount is the sum of its lines", slices.Min(slices.Collect(maps.Keys(left))))
+	}
 	return core.Outcome{}
 }
 

@@ -16,8 +16,10 @@ import (
 	"tandem/node/client"
 )
 
+// addClusterExport adds the export in a collection of its own. The scope "backup" must not include it, because a backup reveals
+// nothing without the cluster's keys.
 func (s *server) addClusterExport(api huma.API) {
-	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodPost, "/backup/export", "export-cluster", "Export all data in open formats", client.RoleAdmin))
+	op := openapi.Tagged("cluster", openapi.Operation(api, http.MethodPost, "/cluster-export", "export-cluster", "Export all data in open formats", client.RoleAdmin))
 	op.Description = "The response is a ZIP file with all objects, balances and history at one moment, which an empty cluster can import. " +
 		"The request is recorded in the audit trail. A node writes one export at a time."
 	op.Responses["200"] = &huma.Response{

@@ -44,6 +44,11 @@ func (w *world) Export(ctx context.Context, out io.Writer, passphrase string) (e
 func TestExportIsAuditedAndOnlyForAdministrators(t *testing.T) {
 	w := newWorld(t)
 	wants(t, w.as(client.RoleOperator).Export(t.Context(), io.Discard, exportPassphrase), http.StatusForbidden, client.CodeForbidden)
+	cron, _, err := w.admin.CreateToken(t.Context(), client.TokenSettings{Name: "cron", Role: client.RoleAdmin, Scopes: []string{"backup"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	(&testBrowser{world: w, ticket: cron.Secret}).gets(http.StatusForbidden, "POST /cluster-export", `{"passphrase":"`+exportPassphrase+`"}`)
 	wants(t, w.admin.Export(t.Context(), io.Discard, "short"), http.StatusUnprocessableEntity, client.CodeInvalid)
 	watched := w.admin.Watched(client.Watcher{Timeout: time.Minute, Progress: func(uint64, uint64) {}})
 	if err := watched.Export(t.Context(), io.Discard, exportPassphrase); err != nil {

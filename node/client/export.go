@@ -21,7 +21,7 @@ func (c *Client) Export(ctx context.Context, w io.Writer, passphrase string) err
 	if err != nil {
 		return err
 	}
-	return c.receive(ctx, request{method: http.MethodPost, path: "/backup/export", kind: "application/json", body: body, accept: ExportType}, func(res *http.Response) error {
+	return c.receive(ctx, request{method: http.MethodPost, path: "/cluster-export", kind: "application/json", body: body, accept: ExportType}, func(res *http.Response) error {
 		_, err := io.Copy(w, res.Body)
 		return err
 	})

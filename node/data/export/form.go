@@ -17,6 +17,7 @@ import (
 	"tandem/billing/talk"
 	"tandem/chaos/contain"
 	"tandem/fsm/core"
+	"tandem/fsm/menu"
 	"tandem/fsm/rates"
 )
 
@@ -391,8 +392,8 @@ func setBytes(v reflect.Value, b []byte) error {
 	return nil
 }
 
-// The lengths of the PINs that an import accepts in clear.
-const shortestPIN, longestPIN = 6, 32
+// The lengths of the PINs that an import accepts in clear. A voice menu reads no further digits.
+const shortestPIN, longestPIN = 6, menu.PINLength
 
 // secretForm returns the form of a secret, or of a list of secrets. The hash of a PIN can also be given as the PIN.
 func secretForm(t reflect.Type) *form {

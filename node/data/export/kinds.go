@@ -99,7 +99,7 @@ var omitted = map[string]string{
 	"directory.Phone.Credentials": ofSignIn, "access.User.Sessions": ofSignIn, "access.User.Reset": ofSignIn,
 
 	"exports.SinkProgress.Runner": ofNodes, "core.Header.Removals": ofNodes, "core.Header.Voters": ofNodes, "core.Header.Awaited": ofNodes,
-	"core.Header.Standing": ofNodes,
+	"core.Standing.Yielded": ofNodes, "core.Standing.Overruled": ofNodes,
 
 	"exports.SinkProgress.Restorable": ofStorage, "history.Segment.Folder": ofStorage, "history.Segment.Former": ofStorage,
 

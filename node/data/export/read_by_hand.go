@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/access"
 	"tandem/fsm/cards"
 	"tandem/fsm/core"
+	"tandem/fsm/history"
 	"tandem/fsm/invoices"
 	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
@@ -26,8 +27,8 @@ import (
 
 // byHand lists the kinds that can be written by hand, in the order in which they are applied.
 var byHand = []table.Kind{
-	core.RecordRateTable, core.RecordLetterhead, core.RecordAccount, core.RecordCardBatch, core.RecordCard, core.RecordInvoice,
-	core.RecordInvoiceSeries,
+	recordParameter, core.RecordRateTable, core.RecordLetterhead, core.RecordAccount, core.RecordCardBatch, core.RecordCard,
+	core.RecordInvoice, core.RecordInvoiceSeries,
 }
 
 // importer names the import in the audit trail and in the ledger.
@@ -85,6 +86,10 @@ func (r *reader) applyByHand(state *fsm.State) error {
 			return err
 		}
 	}
+	if age := core.DayOf(state.At()) - r.head.Horizon; r.historyInLines() && int64(age) >= int64(state.Params().CDRDays) {
+		return fmt.Errorf("%s has CDRs that are %d days old, and the cluster would delete them: leave them out, or raise CDR_DAYS_KEPT in parameters.jsonl",
+			linesFile(history.CDRs), age)
+	}
 	return nil
 }
 
@@ -99,6 +104,9 @@ func (h *handApplier) record(k *kind) error {
 		return h.object(k, v)
 	}
 	key := reflect.ValueOf(k.key).Elem()
+	if k.Kind == recordParameter {
+		return h.apply(fsm.Anyway, &core.SetParameter{Name: key.String(), Value: k.record().FieldByName("Value").String()})
+	}
 	prefix := strings.TrimPrefix(key.FieldByName("Reseller").String()+"."+key.FieldByName("Prefix").String(), ".")
 	next := fmt.Sprintf("%s%06d", prefix, k.record().FieldByName("Last").Uint()+1)
 	if err := h.apply(fsm.Anyway, &invoices.SetNumbers{Next: []string{next}}); err != nil {

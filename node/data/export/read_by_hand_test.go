@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tandem/billing"
+	"tandem/fsm"
 	"tandem/fsm/cards"
 	"tandem/fsm/core"
 	"tandem/fsm/invoices"
@@ -112,6 +113,13 @@ func TestMistakesAreNamed(t *testing.T) {
 		{"invoices.jsonl", `INV-2027-000151`, `2027/151`, `invoices.jsonl, line 1: number: "2027/151" must be a prefix and at least six digits`},
 		{"invoices.jsonl", `"2027-01-05"`, `"05.01.2027"`, `invoices.jsonl, line 1: date: "05.01.2027" is not a date`},
 		{"invoices.jsonl", `"50.00"`, `"119.00"`, `invoices.jsonl, line 1: totals: only an invoice with an open amount`},
+		{"invoices.jsonl", `, "tax": "19.00"`, ``, `totals: the tax at the rate 19.00 must be 19.00`},
+		{"invoices.jsonl", `{"rate": "19", "net": "100.00", "tax"`, `{"net": "100.00", "tax"`, `totals: the rate 0.00 needs exactly one total`},
+		{"invoices.jsonl", `{"rate": "19", "net": "100.00", "tax": "19.00"`, `{"untaxed": true, "net": "100.00"`, `totals: only charges`},
+		{"invoices.jsonl", `"net": "100.00"}]`, `"net": "90.00"}]`, `totals: the rate 19.00 needs exactly one total`},
+		{"cards.jsonl", `"551872093341"`, `"5518720933410000"`, `cards.jsonl, line 2: pin: must consist of`},
+		{"parameters.jsonl", `"800"`, `"1"`, `raise CDR_DAYS_KEPT`},
+		{"parameters.jsonl", `"800"`, `"long"`, `parameters.jsonl, line 1: `},
 		{"invoice_series.jsonl", `153`, `150`, `invoice_series.jsonl, line 1: last: must be at least 1, and not lower`},
 		{"history/cdrs.jsonl", `"ended": "2027`, `"ended": "2028`, `history/cdrs.jsonl, line 1: at: is required, and must not be later`},
 		{"acounts.jsonl", ``, `{}`, `acounts.jsonl is not a file of an export`},
@@ -123,5 +131,15 @@ func TestMistakesAreNamed(t *testing.T) {
 		if _, err := imported(t, written(t, files), ""); err == nil || !strings.Contains(err.Error(), c[3]) {
 			t.Errorf("%s with %s:\ngot  %v\nwant %s", c[0], c[2], err, c[3])
 		}
+	}
+}
+
+// The successor of a copy must not begin to mail the original's customers, or to write to its sinks.
+func TestCopyStaysACopy(t *testing.T) {
+	s := must(imported(t, written(t, example(t)), ""))(t)
+	s.must(&fsm.BeginBranch{ID: 7, Cause: core.BranchCopy})
+	name, _ := s.export()
+	if off := must(imported(t, name, passphrase))(t).state.Standing().Off; off == 0 || off != s.state.Standing().Off {
+		t.Errorf("the duties %v are off", off)
 	}
 }

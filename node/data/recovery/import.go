@@ -104,7 +104,8 @@ func importWarnings(from *export.Files) []string {
 	}
 	all = append(all, "Calls, payments and changes on the source after the log time above are not included.",
 		"Sign in with a user or token of the source. The password and token that tandem init has shown work only if the source had no token.",
-		"Recordings and SIP traces are in no export. Only the source can decrypt its recordings, so download those that you need.")
+		"This cluster cannot play the source's recordings. Download those that you need before you delete the source's keys.",
+		"This cluster cannot restore the source's backups. Take a new backup now.")
 	if n := from.Manifest.Calls; n > 0 {
 		all = append(all, fmt.Sprintf("Calls in progress during the export: %d. Only the source has their charges.", n))
 	}

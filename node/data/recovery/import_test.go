@@ -30,10 +30,11 @@ func TestImportCanBeRepeated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	call := `{"account": "bob", "ended": "` + time.Now().Add(-time.Hour).UTC().Format(time.RFC3339) + `"}`
 	run := func(currency string, interrupt bool) (Recovered, error) {
 		account := `{"id": "bob", "type": "customer", "currency": "` + currency + `", "state": {"balance": {"funds": "12.50"}}}`
 		written := errors.Join(os.MkdirAll(filepath.Join(files, "history"), 0o700), os.WriteFile(filepath.Join(files, "accounts.jsonl"), []byte(account), 0o600),
-			os.WriteFile(filepath.Join(files, "history/cdrs.jsonl"), []byte(`{"account": "bob", "ended": "2020-01-20T10:01:05Z"}`), 0o600))
+			os.WriteFile(filepath.Join(files, "history/cdrs.jsonl"), []byte(call), 0o600))
 		from, err := export.Open(files)
 		if err = errors.Join(written, err); err != nil {
 			t.Fatal(err)

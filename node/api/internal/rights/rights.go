@@ -109,7 +109,7 @@ var exceptions = map[string]access.Rights{
 // reserved lists the API collections and operations that a custom role can never be allowed to use. Each of them can
 // change access rights, reveal keys, send data to an arbitrary server, or destroy data.
 var reserved = []string{
-	"tokens", "backup", "pprof", "sinks", "level", "branches",
+	"tokens", "backup", "cluster-export", "pprof", "sinks", "level", "branches",
 	"put-role", "patch-role", "delete-role",
 	"put-identity-provider", "patch-identity-provider", "delete-identity-provider",
 	"put-channel", "patch-channel", "delete-channel",

@@ -43,8 +43,8 @@ export function Cluster() {
       {may("GET /backup") && <Task title={t("Download backup")} run={() => download("/backup", "tandem.backup")} />}
       <Action
         title={t("Export all data")}
-        needs="POST /backup/export"
-        run={(body) => download("/backup/export", "tandem.zip", body)}
+        needs="POST /cluster-export"
+        run={(body) => download("/cluster-export", "tandem.zip", body)}
       >
         <p>{t("The ZIP file has all objects, balances and CDRs in open formats. A new cluster can import it.")}</p>
         <Input
