@@ -15,10 +15,12 @@ import (
 type applyRun struct {
 	*app
 	dryRun, exitCode, prune, all bool
+	plan                         string // the digest of the removals that the user has confirmed
 
 	docs      []objects.Document
 	steps     []objects.Step
-	ofTenants int // see [objects.Drift]
+	digest    string // of the removals that this run has planned
+	ofTenants int    // see [objects.Drift]
 }
 
 func (a *app) applyCommand() *cobra.Command {
@@ -34,7 +36,8 @@ func (a *app) applyCommand() *cobra.Command {
 	files := f.StringSliceP("file", "f", nil, "TOML file to apply; can be repeated")
 	f.BoolVar(&r.dryRun, "dry-run", false, "show the changes and what the files lack, or fail as a real run would, without changing anything")
 	f.BoolVar(&r.exitCode, "exit-code", false, "with --dry-run: exit with the code 7 if the cluster differs from the files")
-	f.BoolVar(&r.prune, "prune", false, "also remove the objects and settings that the files lack; lists them, and needs --yes")
+	f.BoolVar(&r.prune, "prune", false, "also remove the objects and settings that the files lack; lists them, and needs --plan")
+	f.StringVar(&r.plan, "plan", "", "with --prune: confirm the removals with the plan that their list has printed")
 	f.BoolVar(&r.all, "all", false, "also list the unchanged objects, and all extra objects")
 	cmd.RunE = a.LongAPI(func(ctx context.Context, c *client.Client, _ []string) error {
 		switch {
@@ -42,6 +45,8 @@ func (a *app) applyCommand() *cobra.Command {
 			return cli.BadUsage("no file given: add -f FILE.toml")
 		case r.exitCode && !r.dryRun:
 			return cli.BadUsage("--exit-code needs --dry-run")
+		case r.plan != "" && !r.prune:
+			return cli.BadUsage("--plan needs --prune")
 		}
 		for _, name := range *files {
 			doc, err := objects.Load(name)
@@ -82,16 +87,23 @@ func (r *applyRun) run(ctx context.Context, c *client.Client) error {
 }
 
 // runPruning tries the whole run on a copy of the state, which shows what can be removed. It then repeats the run if the user
-// has confirmed it.
+// has confirmed exactly these removals.
 func (r *applyRun) runPruning(ctx context.Context, c *client.Client, drift *objects.Drift) error {
 	err := drift.Plan(ctx, c, r.docs, r.options())
-	if removes := r.count(objects.Removed) > 0; r.dryRun || err != nil || removes && !r.Flags.Yes {
+	if err == nil && r.count(objects.Removed) > 0 {
+		r.digest = drift.Digest()
+	}
+	if r.dryRun || err != nil || r.digest != "" && r.digest != r.plan {
 		asked := r.dryRun
 		r.dryRun = true
 		if err := r.finish(err); err != nil || asked {
 			return err
 		}
-		return cli.Refused("remove what the files lack", `nothing was applied; the rows with the action "removed" would be removed`)
+		why := `nothing was applied; the rows with the action "removed" would be removed`
+		if r.plan != "" {
+			why += ", and they differ from the plan " + r.plan
+		}
+		return &cli.Failure{Code: cli.ExitRefused, What: "refusing to remove what the files lack", Why: why, Next: "check these rows, and repeat with --plan " + r.digest}
 	}
 	planned := r.steps
 	r.steps = nil

@@ -65,6 +65,9 @@ func (r *applyRun) summary() string {
 	if r.dryRun {
 		text += nothingChanged
 	}
+	if r.dryRun && r.digest != "" {
+		text += "\nplan: " + r.digest
+	}
 	if slices.ContainsFunc(r.steps, func(s objects.Step) bool { return s.Note == objects.PasswordNotCompared }) {
 		text += "\na dry run does not compare passwords"
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +13,8 @@ import (
 	"tandem/cmd/tandem/internal/objects"
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/lists"
+	"tandem/node/call/passport/passporttest"
 	"tandem/node/client"
 )
 
@@ -93,7 +96,7 @@ func TestDriftAndPrune(t *testing.T) {
 	s.output("apply -f f --dry-run --exit-code", cli.ExitDrift)
 	planned := s.differences("apply -f f --dry-run --prune")
 	if out := s.output("apply -f f --prune", cli.ExitRefused); !strings.Contains(out, "last administrator") || len(s.changesSince(before)) > 0 {
-		t.Errorf("without --yes: %v\n%s", s.changesSince(before), out)
+		t.Errorf("without --plan: %v\n%s", s.changesSince(before), out)
 	}
 	removed := []string{
 		"removed user temp", "removed mapping gateway spare", "removed mapping gateway rich-in", "removed mapping gateway in max_cps",
@@ -104,7 +107,7 @@ func TestDriftAndPrune(t *testing.T) {
 		"kept parameter DID_REST_DAYS value", "kept mapping gateway in deny_callee", "kept account acme locked", "kept account acme block_callee entries",
 		"kept number list barred numbers entries", "kept fraud rule watch", "kept account spent", "kept account rich", "kept rate table old", "kept user root",
 	}
-	done := s.differences("apply -f f --prune --yes")
+	done := s.differences("apply -f f --prune --plan " + s.prunePlan("f"))
 	if d := cmp.Diff(append(removed, kept...), done); d != "" || len(planned) != len(done) {
 		t.Errorf("planned: %q\n%s", planned, d)
 	}
@@ -122,6 +125,80 @@ func TestDriftAndPrune(t *testing.T) {
 	}
 	if list := after[`number list "whitelist" numbers`]; !strings.HasPrefix(list, "4401 ") {
 		t.Errorf("the white list has %s", list)
+	}
+}
+
+func (s *sandbox) prunePlan(file string) string {
+	_, plan, _ := strings.Cut(s.output("apply --prune -f "+file, cli.ExitRefused), "repeat with --plan ")
+	return strings.TrimSpace(plan)
+}
+
+func TestPruneRemovesOnlyWhatWasListed(t *testing.T) {
+	s := driftSandbox(t)
+	s.must("gateway set out --max-calls 7\nuser create temp --role viewer")
+	for _, later := range []string{"user create new --role viewer", "gateway set out --max-calls 8", "user set temp --name Tom"} {
+		plan := s.prunePlan("f")
+		s.must(later)
+		before := s.objects()
+		s.output("apply -f f --prune --yes", cli.ExitRefused)
+		if out := s.output("apply -f f --prune --yes --plan "+plan, cli.ExitRefused); !strings.Contains(out, "differ") || len(s.changesSince(before)) > 0 {
+			t.Errorf("after %s: %v\n%s", later, s.changesSince(before), out)
+		}
+	}
+	plan := s.prunePlan("f")
+	if out := s.output("apply -f f --prune --dry-run", 0); !strings.Contains(out, "plan: "+plan) {
+		t.Error(out)
+	}
+	s.must("apply -f f --prune --plan " + plan + "\napply -f f --dry-run --exit-code")
+}
+
+func TestPruneKeeps(t *testing.T) {
+	const files = `
+number_list = [
+	{name = "emergency", numbers = ["112"]}, {name = "both", numbers = ["4401"], groups = ["g"]}, {name = "mixed", numbers = ["4401"]},
+	{name = "dno", numbers = ["4401"]}, {name = "white", numbers = ["4401"], groups = ["g"]},
+]
+number_group = [{id = "g", prefixes = ["33"]}]
+calendar = [{id = "work", zone = "UTC"}]
+DID = [{number = "4420794601"}]
+account = [
+	{id = "a", type = "customer", currency = "USD", callee_whitelist = "both", caller_whitelist = "dno"},
+	{id = "b", type = "customer", currency = "USD", callee_blacklist = "both", caller_whitelist = "white"},
+	{id = "c", type = "customer", currency = "USD", callee_whitelist = "mixed", caller_blacklist = "mixed"},
+]
+mapping_gateway = [{id = "trunk", account = "a", addrs = ["192.0.2.0/24"]}]
+phone = [{number = "1001", account = "a"}]
+user = [{id = "olga", role = "viewer"}]
+identity_provider = [{id = "corp", issuer = "https://id.example.com", client_id = "x", groups = [{group = "staff", role = "viewer"}], console_urls = ["https://sw.example.com/"]}]
+`
+	const byHand = `
+number_list = [
+	{name = "emergency", numbers = ["110"]}, {name = "both", numbers = ["4402"]}, {name = "mixed", numbers = ["4402"]},
+	{name = "dno", numbers = ["4402"]}, {name = "white", numbers = ["4402"]},
+]
+number_group = [{id = "g", prefixes = ["34"]}]
+calendar = [{id = "work", special = [{date = "2040-12-25"}]}]
+DID = [{number = "4420794601", gone = true, fees_from = "2040-01-01T00:00:00Z", currency = "USD", monthly_fee = "1"}]
+account = [{id = "a", taxes = [{percent = "19"}], language = "de"}]
+mapping_gateway = [
+	{id = "trunk", profile = {srtp = "on", codecs = "PCMA"}}, {id = "inside", account = "b", addrs = ["192.0.2.7"]},
+	{id = "off", account = "b", addrs = ["198.51.100.7"], disabled = true}, {id = "spare", account = "b", addrs = ["198.51.100.8"]},
+]
+phone = [{number = "1001", monthly_fee = "5"}, {number = "1002", account = "a", lock_in = true}]
+user = [{id = "sso", role = "viewer", identity_provider = "corp"}, {id = "left", role = "viewer", disabled = true}]
+trust_list = [{id = "country", disabled = true}]
+`
+	s := newSandbox(t, true)
+	trust := fmt.Sprintf("trust_list = [{id = 'country', certificates = %q}]", passporttest.NewRoot("root").PEM())
+	names := strings.NewReplacer("dno", lists.DoNotOriginate)
+	s.write(map[string]string{"f": names.Replace(files) + trust, "g": names.Replace(byHand)})
+	s.must("apply -f f\napply -f g")
+	rows := s.differences("apply -f f --prune --plan " + s.prunePlan("f"))
+	removed := slices.DeleteFunc(slices.Clone(rows), func(row string) bool { return strings.HasPrefix(row, "kept ") })
+	slices.Sort(removed)
+	want := []string{"removed account a language", "removed mapping gateway spare", "removed number list white numbers entries"}
+	if d := cmp.Diff(want, removed); d != "" || len(rows)-len(removed) != 19 {
+		t.Errorf("%s\n%s", strings.Join(rows, "\n"), d)
 	}
 }
 

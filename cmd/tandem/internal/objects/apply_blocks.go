@@ -18,7 +18,7 @@ func (a applier) keptMembers(o Object, named schema.Fields, old settings.Object)
 	switch o.Entity.Kind {
 	case core.SubjectNetworkList:
 		if o.ID != lists.Whitelist && !old.Settings.Named("allow").IsSet() && o.Settings["allow"] != true {
-			names = []string{"networks"}
+			names, members = []string{"networks"}, false
 		}
 	case core.SubjectNumberList:
 		if o.ReplaceGroups == "" {
@@ -41,29 +41,50 @@ func (a applier) keptMembers(o Object, named schema.Fields, old settings.Object)
 	return names, nil
 }
 
-// permits reports whether a number list or a number group is part of a white list.
+// permits reports whether a number list or a number group is part of a white list, and of nothing that needs its entries to stay.
 func (a applier) permits(e *core.Entity, id string) (bool, error) {
-	if e.Kind == core.SubjectNetworkList || e.Kind == core.SubjectNumberList && id == lists.Whitelist {
-		return id == lists.Whitelist, nil
+	use, err := a.useOf(e, id)
+	return use == permitting, err
+}
+
+// listUse says what the entries of a number list or a number group do. Of several uses, the greatest counts.
+type listUse int
+
+const (
+	unused listUse = iota
+	permitting
+	protecting // they block calls or name emergency numbers, or the cluster does not show all uses
+)
+
+func (a applier) useOf(e *core.Entity, id string) (use listUse, _ error) {
+	if e.Kind == core.SubjectNumberList {
+		use = map[string]listUse{lists.Whitelist: permitting, lists.DoNotOriginate: protecting, lists.EmergencyList: protecting}[id]
 	}
 	r, err := a.c.Readiness(a.ctx, e.Name(), id)
 	if err != nil {
-		return false, fmt.Errorf("find its users: %w", err)
+		return protecting, fmt.Errorf("find its users: %w", err)
+	} else if r.MoreUsers {
+		return protecting, nil
 	}
 	for _, by := range r.UsedBy {
-		user, permits := fsm.EntityNamed(by.Entity), false
+		user, one := fsm.EntityNamed(by.Entity), protecting
 		if e.Kind == core.SubjectNumberGroup {
-			permits, err = a.permits(user, by.ID)
+			one, err = a.useOf(user, by.ID)
 		} else {
 			var found settings.Object
 			found, err = settings.Of(a.c, user).Get(a.ctx, by.ID)
-			permits = lists.Permits(found.Settings, id)
+			blocks := func(f *schema.Field) bool {
+				return f.Ref == e.Name() && f.String() == id && !lists.Permits(schema.Fields{f}, id)
+			}
+			if lists.Permits(found.Settings, id) && !slices.ContainsFunc(found.Settings, blocks) {
+				one = permitting
+			}
 		}
-		if permits || err != nil {
-			return permits, err
+		if use = max(use, one); use == protecting || err != nil {
+			return protecting, err
 		}
 	}
-	return false, nil
+	return use, nil
 }
 
 // keepMembers adds the old entries to the given settings. It returns a note if the document lacks any of them.

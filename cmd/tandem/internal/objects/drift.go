@@ -89,7 +89,7 @@ func (d *Drift) surveyParameters(a applier, described []Parameter) error {
 
 func (d *Drift) survey(a applier, e *core.Entity, described map[core.Subject][]Object) error {
 	var found []extra
-	provided := map[string]bool{} // the users of identity providers
+	provided := map[string]bool{} // the users of identity providers, whose first sign-in is audited as a change by the staff
 	initial := builtIn(e)
 	err := eachObject(a.ctx, a.c, e, true, func(stored settings.Object) (err error) {
 		x, changed := extra{entity: e, id: stored.ID, etag: stored.ETag}, stored.Settings
@@ -115,7 +115,7 @@ func (d *Drift) survey(a applier, e *core.Entity, described map[core.Subject][]O
 		before := max(1, len(x.settings))
 		x.settings = slices.DeleteFunc(x.settings, func(s extraSetting) bool { return s.party == client.PartyTenant })
 		switch {
-		case x.settings == nil && (x.party == client.PartyTenant || x.party == "" && provided[x.id]), x.settings != nil && len(x.settings) == 0:
+		case x.settings == nil && (x.party == client.PartyTenant || provided[x.id]), x.settings != nil && len(x.settings) == 0:
 			d.OfTenants += before
 		default:
 			d.extras, d.OfTenants = append(d.extras, x), d.OfTenants+before-max(1, len(x.settings))

@@ -3,10 +3,13 @@ package objects
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"slices"
+	"sync"
 
 	"tandem/cmd/tandem/internal/settings"
 	"tandem/node/client"
@@ -20,7 +23,12 @@ func (e keptError) Error() string { return string(e) }
 // pruner removes extras. Its client confirms no warning, so the cluster refuses to remove the last administrator, for example.
 type pruner struct {
 	applier
-	cluster *client.Client // reads what the copy of a dry run lacks
+	cluster  *client.Client                            // reads what the copy of a dry run lacks
+	networks func() (map[netip.Prefix][]string, error) // calls [applier.mappingNetworks] once
+}
+
+func newPruner(a applier, cluster *client.Client) pruner {
+	return pruner{a, cluster, sync.OnceValues(a.mappingNetworks)}
 }
 
 // Plan is like [DryRun], but then also removes the drift from the copy. It reports each part of the drift as [Removed] or [Kept].
@@ -30,7 +38,7 @@ func (d *Drift) Plan(ctx context.Context, c *client.Client, docs []Document, o O
 		if err := Apply(ctx, copied, docs, o); err != nil {
 			return err
 		}
-		return d.plan(pruner{applier{ctx, copied.Cautious(), o}, c})
+		return d.plan(newPruner(applier{ctx, copied.Cautious(), o}, c))
 	})
 }
 
@@ -82,6 +90,20 @@ func (d *Drift) plan(p pruner) error {
 	return nil
 }
 
+// Digest identifies what [Drift.Plan] has removed from its copy. It changes if one of these objects or settings changes.
+func (d *Drift) Digest() string {
+	sum := sha256.New()
+	for _, x := range d.planned {
+		if x.settings == nil {
+			fmt.Fprintf(sum, "%q %q %q\n", x.entity.Name(), x.id, x.etag)
+		}
+		for _, s := range x.settings {
+			fmt.Fprintf(sum, "%q %q %q %q\n", x.entity.Name(), x.id, s.path, s.value)
+		}
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil)[:8])
+}
+
 // refusalIn returns the reason if the cluster has refused a change, and "" for any other error.
 func refusalIn(err error) string {
 	refusals := []int{http.StatusForbidden, http.StatusConflict, http.StatusPreconditionFailed, http.StatusUnprocessableEntity}
@@ -95,7 +117,7 @@ func refusalIn(err error) string {
 // the first extra that it cannot remove, or that someone has changed since the survey.
 func (d *Drift) Prune(ctx context.Context, c *client.Client, o Options) error {
 	return c.Cautious().Batch(ctx, func(c *client.Client) error {
-		p := pruner{applier{ctx, c, o}, c}
+		p := newPruner(applier{ctx, c, o}, c)
 		for _, x := range d.planned {
 			index, err := p.remove(x)
 			if err != nil {
