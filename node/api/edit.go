@@ -18,6 +18,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/api/internal/problem"
+	"tandem/node/api/internal/redact"
 	"tandem/node/client"
 )
 
@@ -68,12 +69,30 @@ func (x resource[R, S, T]) put(ctx context.Context, in *replacing) (*object[T], 
 	if err := cmp.Or(in.expect(&e.change), x.read(ctx, e, in.Body), problem.WrongSettings(x.settings().InUse(e.next, nil).Check())); err != nil {
 		return nil, err
 	}
-	out, err := x.submit(ctx, in.Key, e, &fsm.Put{Record: e.next})
+	out, err := x.submit(ctx, in.Key, e, e.replacement())
 	if p, ok := errors.AsType[*problem.Error](err); ok && p.Code == client.CodeExists && in.NoneMatch == "" {
 		return nil, problem.New(http.StatusPreconditionRequired, client.CodeUnconditional, "%s already exists, and a PUT would replace all its settings", e.about).
 			WithHint("use PATCH to change single settings, or repeat the PUT with an If-Match header or with ?replace=true")
 	}
 	return out, err
+}
+
+// replacement returns the command of a PUT. A reseller's command leaves out the settings that the reseller cannot see and has not named.
+func (e *edit) replacement() *fsm.Put {
+	put := &fsm.Put{Record: e.next}
+	if e.change.By.Reseller == "" || e.old == nil || e.change.If == fsm.IfNew {
+		return put
+	}
+	all := schema.Of(e.next).Where((&core.Update{Record: e.next}).Changes)
+	seen := all.Where(func(f *schema.Field) bool {
+		return !redact.HiddenFromResellers(e.about.Kind, f.Name) || e.named.Numbered(f.Number) != nil
+	})
+	if len(seen) < len(all) {
+		for _, f := range seen {
+			put.Only = append(put.Only, f.Number)
+		}
+	}
+	return put
 }
 
 // patch changes only the settings that a request names. The state machine keeps the current values of all other

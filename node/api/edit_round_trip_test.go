@@ -12,9 +12,13 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/core"
+	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
 	"tandem/node/call/passport/passporttest"
 	"tandem/node/client"
+	"tandem/node/edge/phones"
+	"tandem/node/host/vault"
+	"tandem/sip/auth"
 )
 
 // CheckRoundTrips sends each object that the commands create back as it was read, and then with references as its secrets.
@@ -69,6 +73,52 @@ func CheckRoundTrips(t *testing.T, setup []core.Body) {
 	}
 }
 
+// A reseller sends back each object that it can change, including those in which the provider has set something that it cannot see.
+func TestResellerSendsBackWhatItSees(t *testing.T) {
+	w := newWorld(t)
+	w.resale()
+	w.allowListening()
+	admin := &testBrowser{world: w, ticket: w.token(client.RoleAdmin)}
+	admin.run(`PATCH /accounts/north {"reseller_numbers":["80"],"reseller_networks":["203.0.113.0/24"]}
+		PATCH /accounts/bakery {"note":"watch it","record":100,"record_announcement":"callee","time_zone":"Europe/Berlin","reach":"international"}
+		PUT /domains/bakery.example {"account":"bakery"}
+		PUT /phones/8001 {"account":"bakery","domain":"bakery.example","internal":true,"user":"anna","password":"correct-horse-7","max_in":2}
+		PUT /phones/8002 {"account":"bakery","max_in":2,"routes":["telco-out"],"rules":{"deny_callee":["33"]}}
+		PUT /gateways/mapping/north.in {"account":"bakery","addrs":["203.0.113.7"],"max_calls":2,"max_cps":3,"note":"slow"}
+		PUT /users/north.ann {"role":"portal","account":"bakery","password":"correct-horse-7"}
+		PUT /letterheads/north {"name":"North"}`)
+	reseller := &testBrowser{world: w, ticket: w.resellerToken("north")}
+	for kind, ids := range map[core.SubjectKind]string{
+		core.SubjectAccount: "bakery", core.SubjectPhone: "8001 8002", core.SubjectMapping: "north.in", core.SubjectRateTable: "bakery",
+		core.SubjectUser: "north.ann", core.SubjectLetterhead: "north",
+	} {
+		for id := range strings.FieldsSeq(ids) {
+			about, path := core.Subject{Kind: kind, ID: id}, fsm.EntityOf(kind).Path+"/"+id
+			before := schema.Of(w.state.Record(about))
+			reseller.gets(http.StatusOK, "PUT "+path+"?replace=true", reseller.gets(http.StatusOK, "GET "+path, "").Body.String())
+			for _, f := range schema.Of(w.state.Record(about)).Unlike(before) {
+				t.Errorf("%s: %s has changed", about, f.Name)
+			}
+		}
+	}
+	reseller.run(`PUT /phones/8002?replace=true {"account":"bakery","max_in":1,"max_out":4}
+		PUT /phones/8002?replace=true {"account":"bakery","max_in":1}`)
+	if p := w.state.Directory.FindPhone("8002"); p.MaxIn != 1 || p.MaxOut != 0 || len(p.Routes) != 1 {
+		t.Errorf("got %+v", p)
+	}
+	reseller.gets(http.StatusForbidden, "PUT /phones/8002?replace=true", `{"account":"bakery","max_in":1,"routes":[]}`)
+}
+
+func TestSameZoneRenewsOffsets(t *testing.T) {
+	w := newWorld(t)
+	w.must(&fsm.Put{Record: &ledger.Account{ID: "acme", Type: ledger.Customer, Currency: "USD", TimeZone: "Europe/Berlin +01:00"}})
+	admin := &testBrowser{world: w, ticket: w.token(client.RoleAdmin)}
+	admin.run(`PATCH /accounts/acme {"time_zone":"Europe/Berlin"}`)
+	if zone := w.state.Invoices.Zone(w.state.Ledger.FindAccount("acme")); len(zone.Transitions) < yearsAhead {
+		t.Errorf("got %s", zone)
+	}
+}
+
 func TestWeakPasswordNeedsFixedSources(t *testing.T) {
 	w := newWorld(t)
 	w.business()
@@ -85,6 +135,22 @@ func TestWeakPasswordNeedsFixedSources(t *testing.T) {
 		admin.run(c.before)
 		if got := admin.send("PUT /phones/8001", c.body).Body.String(); !strings.Contains(got, c.want) {
 			t.Errorf("%s, then %s: %s", c.before, c.body, got)
+		}
+	}
+	v, err := vault.New(make([]byte, 16))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for password, isWeak := range map[string]bool{"123456": true, "correct-horse-7": false} {
+		admin.run("PATCH /phones/8001 " + strings.Replace(weak, "123456", password, 1))
+		for _, k := range w.state.Directory.FindPhone("8001").Secrets {
+			want := auth.HA1("8001", k.Realm, password, auth.Algorithm(k.Algorithm))
+			if isWeak {
+				want = phones.MarkWeak(want)
+			}
+			if got, err := v.Open("phone 8001", string(k.HA1)); err != nil || got != string(want) {
+				t.Errorf("%s: the digest is %x, want %x: %v", password, got, want, err)
+			}
 		}
 	}
 }

@@ -10,13 +10,12 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"tandem/fsm"
-	"tandem/fsm/core"
 	"tandem/fsm/directory"
 	"tandem/node/api/internal/openapi"
 	"tandem/node/api/internal/problem"
 	"tandem/node/api/view"
 	"tandem/node/client"
-	"tandem/node/data/replica"
+	"tandem/node/edge/phones"
 	"tandem/node/office/objectfile"
 	"tandem/sip/auth"
 )
@@ -53,13 +52,8 @@ func (s *server) sealPhone(p *directory.Phone, given map[string]any) error {
 	return nil
 }
 
-// hasFixedSources reports whether the devices of an account can register and call only from a few known sites.
 func (s *server) hasFixedSources(account string) (fixed bool) {
-	s.cfg.State.View(func(st *fsm.State) {
-		a := st.Ledger.FindAccount(account)
-		fixed = a != nil && st.Params().CheckAccessIP && len(a.AccessIPs) > 0 &&
-			!slices.ContainsFunc(a.AccessIPs, func(n core.Prefix) bool { return !client.FixedSource(replica.Prefix(n)) })
-	})
+	s.cfg.State.View(func(st *fsm.State) { fixed = phones.HasFixedSources(st, account) })
 	return fixed
 }
 
@@ -70,12 +64,17 @@ func (s *server) sealPassword(p *directory.Phone, password string, mayBeWeak boo
 		return nil
 	}
 	user, realm := p.SIPUser(), cmp.Or(p.Domain, s.realm())
-	if why := client.WeakPassword(password, p.Number, user); why != "" && !mayBeWeak {
+	why := client.WeakPassword(password, p.Number, user)
+	if why != "" && !mayBeWeak {
 		return errors.New(why)
 	}
 	p.Secrets = nil
 	for _, a := range []auth.Algorithm{auth.SHA256, auth.MD5} {
-		p.Secrets = append(p.Secrets, directory.Secret{Algorithm: string(a), Realm: realm, HA1: s.sealDigest("phone "+p.Number, user, realm, password, a)})
+		ha1 := auth.HA1(user, realm, password, a)
+		if why != "" {
+			ha1 = phones.MarkWeak(ha1)
+		}
+		p.Secrets = append(p.Secrets, directory.Secret{Algorithm: string(a), Realm: realm, HA1: []byte(s.cfg.Vault.Seal("phone "+p.Number, string(ha1)))})
 	}
 	return nil
 }

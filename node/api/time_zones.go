@@ -39,10 +39,8 @@ func (s *server) resolveAccountZone(a *ledger.Account, given map[string]any) err
 		return problem.BadField("body.time_zone", problem.Shown(a.TimeZone), "%v", err)
 	}
 	if name, _ := given["time_zone"].(string); name != "" {
-		if old, exists := s.stored(a).(*ledger.Account); exists && old.TimeZone == name {
-			return nil // a GET has returned the zone with its offsets
-		}
-		if !usualZoneName.MatchString(name) {
+		old, exists := s.stored(a).(*ledger.Account)
+		if unchanged := exists && old.TimeZone == name; !unchanged && !usualZoneName.MatchString(name) {
 			return problem.BadField("body.time_zone", problem.Shown(name), "is not a time zone such as Europe/Berlin or +05:30")
 		}
 		if zone, err := ZoneOffsets(a.TimeZone, time.Now()); err == nil {

@@ -39,7 +39,7 @@ func (l *Listener) authenticate(req *sip.Request, tx *sip.ServerTx, how challeng
 			return why != notBarred
 		},
 	}, func(user string, a auth.Algorithm) ([]byte, bool) {
-		return s.secret(user, domain, a, req.Method == sip.REGISTER)
+		return s.secret(user, domain, a, req.Source.Addr, req.Method == sip.REGISTER)
 	})
 	v.User = directory.LoginName(v.User, domain)
 	if v.Algorithm != "" {

@@ -2,6 +2,7 @@ package phones
 
 import (
 	"cmp"
+	"net/netip"
 
 	"tandem/fsm"
 	"tandem/fsm/directory"
@@ -25,10 +26,11 @@ func (s *Service) domainOf(req *sip.Request) (domain string) {
 // secret returns the HA1 hash that verifies a user's digest response for the given algorithm. The user is a phone or a
 // gateway. If a mapping gateway and a routing gateway share the user name, a REGISTER needs the routing gateway's
 // password, because the contact receives that gateway's calls. A call needs the mapping gateway's password.
-func (s *Service) secret(user, domain string, a auth.Algorithm, registers bool) (ha1 []byte, ok bool) {
+func (s *Service) secret(user, domain string, a auth.Algorithm, from netip.AddrPort, registers bool) (ha1 []byte, ok bool) {
 	var owner, realm string
 	password := false // the secret is the password itself
-	derived := false  // the user is a short-lived credential
+	mayBeWeak := false
+	derived := false // the user is a short-lived credential
 	s.cfg.Directory.View(func(st *fsm.State) {
 		login := directory.LoginName(user, domain)
 		realm = cmp.Or(domain, st.Params().Realm)
@@ -37,7 +39,7 @@ func (s *Service) secret(user, domain string, a auth.Algorithm, registers bool) 
 			return
 		}
 		if p, found := st.Directory.PhoneOf(login); found {
-			owner = "phone " + p.Number
+			owner, mayBeWeak = "phone "+p.Number, allowsWeak(st, p.Account, from)
 			for _, k := range p.Secrets {
 				if k.Algorithm == string(a) && k.Realm == realm && p.Domain == domain {
 					ha1, ok = k.HA1, true
@@ -63,5 +65,6 @@ func (s *Service) secret(user, domain string, a auth.Algorithm, registers bool) 
 	if ok && password {
 		ha1 = auth.HA1(user, realm, string(ha1), a)
 	}
-	return ha1, ok
+	ha1, weak := cutWeak(ha1)
+	return ha1, ok && (!weak || mayBeWeak)
 }

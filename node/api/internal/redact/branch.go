@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/fsm/access"
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/node/api/view"
 	"tandem/node/client"
@@ -67,6 +69,17 @@ func (reseller Branch) Redact(body any) (any, error) {
 // of each call.
 func (reseller Branch) Portal() Portal { return Portal{&ledger.Account{ID: string(reseller)}} }
 
+// HiddenFromResellers reports whether [Branch.Redact] removes a setting from the objects of a kind.
+func HiddenFromResellers(kind core.SubjectKind, setting string) bool {
+	switch kind {
+	case core.SubjectAccount:
+		return setting == "note" || setting == "record" || setting == "record_announcement"
+	case core.SubjectPhone, core.SubjectMapping:
+		return setting != "user" && !access.ResellerMaySet(kind, setting)
+	}
+	return false
+}
+
 func (Branch) account(a client.Account) client.Account {
 	a.Note, a.Record, a.RecordAnnouncement = "", 0, "" // the provider may be recording the reseller to investigate fraud
 	return a
@@ -77,6 +90,7 @@ func (Branch) phone(p client.Phone) client.Phone {
 	out.User = p.User
 	out.HasPassword = p.HasPassword
 	out.RateTable = p.RateTable
+	out.Internal = p.Internal
 	out.LockIn = p.LockIn
 	out.LockOut = p.LockOut
 	out.MaxContacts, out.NAT, out.NoTransfer = p.MaxContacts, p.NAT, p.NoTransfer
