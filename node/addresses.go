@@ -88,7 +88,16 @@ func (n *Node) listenerConfig() listener.Config {
 // newReach creates the policy for destinations that peers name.
 func (n *Node) newReach() *reach.Policy {
 	loopback := slices.ContainsFunc(n.opts.Addresses, func(a open.Address) bool { return a.IP.IsLoopback() })
-	return &reach.Policy{Gateways: n.gateways, Denied: n.opts.Denied, Loopback: loopback}
+	p := &reach.Policy{Gateways: n.gateways, Loopback: loopback}
+	p.SetMembers(n.opts.Denied)
+	return p
+}
+
+// membersEvery is how often a node looks for new addresses of the cluster's members.
+const membersEvery = time.Second
+
+func (n *Node) followMembers(context.Context) {
+	n.reach.SetMembers(n.opened.Hosts(n.cluster.Status()))
 }
 
 // reservedPorts returns the UDP ports that the gatekeeper and the cluster need, and that no local_port may take.

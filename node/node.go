@@ -304,9 +304,7 @@ func (n *Node) Run(ctx context.Context) error {
 	edge.Run("resource usage", n.usage.Run)
 	edge.Run("cdr retention", n.archive.Retain)
 	n.runAPI(edge)
-	if n.opened != nil {
-		edge.Every(open.FilesEvery, func(context.Context) { n.opened.LookAtFiles(time.Now()) })
-	}
+	n.followHost(edge)
 	n.runACME(edge)
 	edge.Run("monitor", n.monitor.Run)
 	edge.Every(checks.Every, n.checker.Check)
@@ -363,6 +361,14 @@ func (n *Node) stopEdge(ctx context.Context, edge *group.Group) error {
 	err := edge.Stop()
 	n.recordings.Leave(context.WithoutCancel(ctx))
 	return err
+}
+
+// followHost keeps up to date what the node has read from its files at startup: keys, certificates and the addresses of its peers.
+func (n *Node) followHost(g *group.Group) {
+	if n.opened != nil {
+		g.Every(open.FilesEvery, func(context.Context) { n.opened.LookAtFiles(time.Now()) })
+		g.Every(membersEvery, n.followMembers)
+	}
 }
 
 // startProposals starts the tasks that propose commands periodically.

@@ -1,6 +1,7 @@
 package open
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tandem/cluster"
 	"tandem/fsm/members"
 	"tandem/node/failover/address"
 	"tandem/node/failover/repair"
@@ -24,6 +26,9 @@ import (
 func Check(file config.Config) error {
 	o := &Resources{dir: datadir.Of(&file), file: file}
 	if err := o.checkFiles(); err != nil {
+		return err
+	}
+	if err := file.CheckPeers(func(peers []string) []string { return cluster.Resolve(context.Background(), peers) }); err != nil {
 		return err
 	}
 	all, err := address.Interfaces()

@@ -73,6 +73,14 @@ func TestCheck(t *testing.T) {
 			}
 		})
 	}
+	named, err := config.Load(made.Nodes[0].File)
+	if err != nil {
+		t.Fatal(err)
+	}
+	named.Cluster.Join, named.Address[0].IP, named.Address[0].Move = []string{"localhost:7946"}, "127.0.0.1", "hook"
+	if err := open.Check(named); err == nil || !strings.Contains(err.Error(), "belongs to another host") {
+		t.Errorf("the address of a peer that is given by name: %v", err)
+	}
 	// Use a key that belongs to another certificate.
 	key, err := os.ReadFile(filepath.Join(other, datadir.FileKey))
 	if err == nil {

@@ -141,6 +141,34 @@ func (o *Resources) members() (out []netip.Addr) {
 	return out
 }
 
+// Hosts returns the present addresses of the cluster's members, and the IP addresses in the configuration file. It replaces
+// [Options.Denied] while the node runs, because a peer that is given by name can get another address.
+func (o *Resources) Hosts(status cluster.Status) []netip.Prefix {
+	o.mu.Lock()
+	addrs := append(slices.Clone(o.file.Cluster.Join), o.file.Advertise())
+	o.mu.Unlock()
+	for _, p := range status.Peers {
+		addrs = append(addrs, p.Addr)
+	}
+	for _, m := range status.Members {
+		if m.Alive {
+			addrs = append(addrs, m.Addr)
+		}
+	}
+	return hostsIn(addrs)
+}
+
+// hostsIn returns the host of each IP:PORT in a list, and skips names.
+func hostsIn(addrs []string) (hosts []netip.Prefix) {
+	for _, a := range addrs {
+		at, err := netip.ParseAddrPort(a)
+		if host := netip.PrefixFrom(at.Addr(), at.Addr().BitLen()); err == nil && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
 // Close closes the resources in reverse order. It ignores net.ErrClosed, because servers close their own listeners.
 func (o *Resources) Close() error {
 	var err error
@@ -240,11 +268,7 @@ func (o *Resources) addresses(opts *Options) {
 		opts.Addresses = append(opts.Addresses, own)
 	}
 	opts.Moving = moving(&o.file)
-	for _, a := range append(slices.Clone(o.peers), o.file.Advertise()) {
-		if ap, err := netip.ParseAddrPort(a); err == nil {
-			opts.Denied = append(opts.Denied, netip.PrefixFrom(ap.Addr(), ap.Addr().BitLen()))
-		}
-	}
+	opts.Denied = hostsIn(append(slices.Clone(o.peers), o.file.Advertise()))
 	for _, a := range o.file.SIP.Digest {
 		opts.SIP.Digest = append(opts.SIP.Digest, auth.Algorithm(a))
 	}

@@ -2,7 +2,8 @@
 // peers from using the node to reach internal hosts, and it knows which addresses are the cluster's own. It never sends
 // anything.
 //
-// Call [Policy.SetAddresses] whenever the cluster's service addresses change. The other methods take no lock.
+// Call [Policy.SetAddresses] whenever the cluster's service addresses change, and [Policy.SetMembers] whenever its
+// members change. No method takes a lock.
 package reach
 
 import (
@@ -20,11 +21,14 @@ import (
 // Policy holds what the decisions depend on. Set its fields before the first use.
 type Policy struct {
 	Gateways *gateways.Directory
-	Denied   []netip.Prefix // the addresses of the cluster's members
-	Loopback bool           // the node belongs to a trial cluster that runs on one machine
+	Loopback bool // the node belongs to a trial cluster that runs on one machine
 
-	ours atomic.Pointer[map[netip.Addr]netip.Addr] // maps service and public addresses to the bound address
+	denied atomic.Pointer[[]netip.Prefix]
+	ours   atomic.Pointer[map[netip.Addr]netip.Addr] // maps service and public addresses to the bound address
 }
+
+// SetMembers replaces the addresses of the cluster's members.
+func (p *Policy) SetMembers(hosts []netip.Prefix) { p.denied.Store(&hosts) }
 
 // SetAddresses replaces the cluster's service addresses. It returns them together with their public addresses.
 func (p *Policy) SetAddresses(addresses []members.Address) (all []netip.Prefix) {
@@ -81,5 +85,6 @@ func (p *Policy) DeniesMedia(to netip.Addr) bool {
 }
 
 func (p *Policy) isMember(ip netip.Addr) bool {
-	return slices.ContainsFunc(p.Denied, func(n netip.Prefix) bool { return n.Contains(ip) })
+	hosts := p.denied.Load()
+	return hosts != nil && slices.ContainsFunc(*hosts, func(n netip.Prefix) bool { return n.Contains(ip) })
 }

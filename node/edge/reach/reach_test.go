@@ -18,7 +18,9 @@ func TestWhereSignallingGoes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Policy{Gateways: &gateways.Directory{Check: check}, Denied: []netip.Prefix{netip.MustParsePrefix("198.51.100.11/32")}}
+	n := &Policy{Gateways: &gateways.Directory{Check: check}}
+	n.SetMembers([]netip.Prefix{netip.MustParsePrefix("192.0.2.7/32")}) // the member then moves
+	n.SetMembers([]netip.Prefix{netip.MustParsePrefix("198.51.100.11/32")})
 	n.SetAddresses([]members.Address{{IP: "203.0.113.20"}, {IP: "203.0.113.21"}})
 	everywhere, err := core.ParsePrefix("0.0.0.0/0")
 	if err != nil {

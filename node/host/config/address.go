@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"tandem/fsm/directory"
 	"tandem/fsm/members"
@@ -81,7 +82,7 @@ func (c *Config) checkAddress(i int) (key, problem string) {
 	case a.Move == members.MoveAWS && (!ip.Is4() || ipscope.Private(ip)):
 		return "address.ip", a.IP + ` is not a public IPv4 address: with move = "aws", enter the Elastic IP itself`
 	case a.Moves():
-		return c.checkOwn(a)
+		return c.checkOwn(a, c.Cluster.Join)
 	}
 	return "", ""
 }
@@ -95,14 +96,28 @@ func (c *Config) checkAWS() (key, problem string) {
 	return "", ""
 }
 
+// CheckPeers returns an [Error] if a movable service address belongs to a peer that cluster.join gives by name. The function
+// resolve replaces the names in a list of peers with their addresses.
+func (c *Config) CheckPeers(resolve func(peers []string) []string) error {
+	peers := sync.OnceValue(func() []string { return resolve(c.Cluster.Join) })
+	for i := range c.Address {
+		if a := &c.Address[i]; a.Moves() {
+			if key, problem := c.checkOwn(a, peers()); problem != "" {
+				return &Error{Key: key, Entry: i + 1, Problem: problem}
+			}
+		}
+	}
+	return nil
+}
+
 // checkOwn rejects a movable service address that is also a host's permanent IP address, because moving it would take
 // that host off the network.
-func (c *Config) checkOwn(a *Address) (key, problem string) {
+func (c *Config) checkOwn(a *Address, peers []string) (key, problem string) {
 	const instead = `use a spare address that no host has, or set move = "reinvite" so that calls continue on another node's address`
 	if a.IP == c.Cluster.Bind {
 		return "address.ip", a.IP + " is this host's own address (cluster.bind), and moving it would take the host off the network; " + instead
 	}
-	for _, peer := range c.Cluster.Join {
+	for _, peer := range peers {
 		if at, err := netip.ParseAddrPort(peer); err == nil && at.Addr().String() == a.IP {
 			return "address.ip", a.IP + " belongs to another host (cluster.join); " + instead
 		}
