@@ -326,7 +326,7 @@ func enumForm(t reflect.Type) *form {
 		if contain.Catch(func() { name = v.Interface().(fmt.Stringer).String() }) != nil {
 			break // the type indexes a list of its names, which has ended
 		}
-		if _, taken := values[name]; name != "" && name != "unknown" && !taken && !strings.HasSuffix(strings.TrimSuffix(name, ")"), fmt.Sprintf("%d", v)) {
+		if _, taken := values[name]; name != "" && name != "unknown" && !taken && !strings.HasSuffix(strings.TrimSuffix(name, ")"), strconv.Itoa(i)) {
 			names[v.Interface()], values[name], f.values = name, v, append(f.values, name)
 		}
 	}
