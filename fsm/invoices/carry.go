@@ -69,7 +69,7 @@ func checkTotals(d *Document) core.Outcome {
 		switch delete(left, t.Rate); {
 		case t.Untaxed:
 			return core.Invalidf("totals", "only charges can be brought from another system: use the rate 0 for those without tax")
-		case t.Rate < 0 || t.Rate > billing.Whole || t.Net < 0 && t.Rate != 0 || t.Net%unit != 0:
+		case t.Rate > billing.Whole || t.Net < 0 && t.Rate != 0 || t.Net%unit != 0:
 			return core.Invalidf("totals", "each total needs a rate from 0 to 100, and a net amount that is a multiple of %s, and is negative only at the rate 0", unit.Format(d.Currency))
 		case !found || sum != t.Net:
 			return core.Invalidf("totals", "the rate %s needs exactly one total, whose net amount is the sum of its lines", t.Rate)
