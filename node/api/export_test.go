@@ -65,9 +65,9 @@ func TestExportIsAuditedAndOnlyForAdministrators(t *testing.T) {
 	wants(t, old.admin.Export(t.Context(), io.Discard, exportPassphrase), http.StatusConflict, client.CodeUnsupported)
 }
 
-// notImported matches the operations that describe the nodes, the devices and sessions that are connected to them, or the
-// recent traffic. Package export leaves out these records.
-var notImported = regexp.MustCompile(`^/(events|pprof|backup$|nodes|members|hosts|addresses|raft|status|level|branches$|routes/quality|sessions?$)`)
+// notImported matches the operations that describe the nodes and their clocks, the devices and sessions that are connected to
+// them, or the recent traffic. Package export leaves out these records.
+var notImported = regexp.MustCompile(`^/(events|pprof|backup$|nodes|members|hosts|clock|addresses|raft|status|level|branches$|routes/quality|sessions?$)`)
 
 // Workload generates random operations. Only an external test package may import the generator.
 type Workload interface {
@@ -87,6 +87,7 @@ func CheckImportedListings(t *testing.T, g Workload) {
 	imported, compared := importedWorld(t, source, file.Bytes()), 0
 	for _, path := range source.listings() {
 		status, want := source.listing(path)
+		time.Sleep(2 * time.Millisecond) // a listing that shows the host's clock must not be equal by chance
 		if _, got := imported.listing(path); !cmp.Equal(want, got) {
 			t.Errorf("GET %s (-source +imported):\n%s", path, cmp.Diff(want, got))
 		} else if status == http.StatusOK {
