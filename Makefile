@@ -132,9 +132,10 @@ SLOW_IN_RACE := ManualCommands|NoLeaseAfterDeath|AuditTrailCannotBePushedOut
 RACE_IN_RAFT := AllNodesMove
 # These tests use only the state machine, so they have no goroutines that could race.
 NO_GOROUTINES := (Alone|ExtremeValues|ExtremeTexts|SkippedSteps)Swarm
+# The package export starts no goroutine, and the tests of node/api and node/data/recovery run it beside those of a node.
 .PHONY: race
-race: gcc ## run `make test` under the race detector, except for the simulator, the package node, billing, the codecs and most of fsm
-	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race .ci/alone go test -race -short -p 2 -timeout 20m -skip '$(SLOW_IN_RACE)|$(RACE_IN_RAFT)|$(NO_GOROUTINES)' $$(go list ./... | grep -vE '/(chaos/sim|node|cmd/tidy|billing|media/codec.*|fsm.*)$$')
+race: gcc ## run `make test` under the race detector, except for the simulator, the packages node, export and billing, the codecs and most of fsm
+	@CGO_ENABLED=1 GOMAXPROCS=1 .ci/timed race .ci/alone go test -race -short -p 2 -timeout 20m -skip '$(SLOW_IN_RACE)|$(RACE_IN_RAFT)|$(NO_GOROUTINES)' $$(go list ./... | grep -vE '/(chaos/sim|node|node/data/export|cmd/tidy|billing|media/codec.*|fsm.*)$$')
 	@CGO_ENABLED=1 .ci/timed race-fsm go test -race -run BesideApply ./fsm
 
 # The tests of the package node run three nodes in real time. Under the race detector they need both cores, or the nodes
