@@ -66,8 +66,10 @@ func (d Derivation) lock(passphrase string) (lock, error) {
 	return lock{aead}, err
 }
 
+func (l lock) seal(secret []byte) []byte { return l.aead.Seal(nil, nil, secret, nil) }
+
 func (l lock) encrypt(secret []byte) string {
-	return encrypted + base64.StdEncoding.EncodeToString(l.aead.Seal(nil, nil, secret, nil))
+	return encrypted + base64.StdEncoding.EncodeToString(l.seal(secret))
 }
 
 func (l lock) decrypt(text string) ([]byte, error) {
@@ -76,6 +78,10 @@ func (l lock) decrypt(text string) ([]byte, error) {
 	if !marked || err != nil || l.aead == nil {
 		return nil, errors.New("is a secret, which only an export of Tandem can contain: set it after the import")
 	}
+	return l.unseal(sealed)
+}
+
+func (l lock) unseal(sealed []byte) ([]byte, error) {
 	secret, err := l.aead.Open(nil, nil, sealed, nil)
 	if err != nil {
 		return nil, ErrPassphrase

@@ -265,15 +265,7 @@ func CheckRandomStates(t *testing.T, start time.Time, generate func(seed uint64)
 		if got.state.Cards.HashPIN("123456") != source.state.Cards.HashPIN("123456") {
 			t.Error("the PINs have other hashes")
 		}
-		dir := unzipped(t, name)
-		for _, f := range m.Files {
-			content := string(must(os.ReadFile(filepath.Join(dir, f.Name)))(t))
-			for _, secret := range append(canaries, exactMember) {
-				if strings.Contains(content, secret) {
-					t.Errorf("%s shows %s", f.Name, secret)
-				}
-			}
-		}
+		checkHidden(t, name, m, append(canaries, exactMember)...)
 		if seed == 0 && *record != "" {
 			must(0, os.WriteFile("testdata/"+*record+".zip", must(os.ReadFile(name))(t), 0o644))(t)
 		}

@@ -423,3 +423,15 @@ func secretForm(t reflect.Type) *form {
 		},
 	}
 }
+
+func auditValueForm() *form {
+	return &form{
+		name: "secret or base64",
+		put:  func(e *encoder, v reflect.Value) { e.text(e.lock.encrypt(v.Bytes())) },
+		get: func(d *decoder, v reflect.Value) error {
+			value, err := d.binary()
+			v.SetBytes(value)
+			return err
+		},
+	}
+}

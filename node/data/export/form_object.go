@@ -39,6 +39,8 @@ func membersOf(v reflect.Value, index []int, elsewhere func(reflect.Value) bool)
 			continue
 		case secretFields[name]:
 			m.form = secretForm(f.Type)
+		case auditValues[name]:
+			m.form = auditValueForm()
 		case f.Type == reflect.TypeFor[int32]() && f.Name != "Priority":
 			m.form = dateForm()
 		case f.Type.Kind() == reflect.Struct && namedForm(f.Type) == nil:

@@ -113,5 +113,9 @@ var secretFields = map[string]bool{
 	"access.User.TOTP": true, "cards.Card.PIN": true, "certificates.Issued.Key": true, "voicemail.Message.Keys": true,
 }
 
+// auditValues lists the fields of the audit trail that can repeat a secret, such as a URL that was set at feature level 1.
+// They are exported only encrypted, but a history in JSON Lines can also have them in Base64.
+var auditValues = map[string]bool{"access.Audited.Before": true, "access.Audited.After": true}
+
 // fieldName returns the name of a struct's field as the tables above list it.
 func fieldName(of reflect.Type, f reflect.StructField) string { return of.String() + "." + f.Name }

@@ -74,7 +74,7 @@ func (r *reader) readHistory(store *cdr.Store) error {
 		if g.Lost {
 			continue
 		}
-		content, err := r.whole(segmentFile(g))
+		content, err := r.historyFile(g.Stream, segmentFile(g))
 		if err == nil && sha256.Sum256(content) != g.Sum {
 			err = fmt.Errorf("%s: %w: it is not the file that segments.jsonl describes", segmentFile(g), ErrDamaged)
 		}
@@ -86,6 +86,18 @@ func (r *reader) readHistory(store *cdr.Store) error {
 		}
 	}
 	return nil
+}
+
+// historyFile returns the exact content of a Parquet file. See [writer.auditFile].
+func (r *reader) historyFile(s history.Stream, name string) ([]byte, error) {
+	content, err := r.whole(name)
+	if err != nil || s != history.Audit {
+		return content, err
+	}
+	if content, err = r.whole(name + encryptedEnding); err != nil {
+		return nil, err
+	}
+	return r.lock.unseal(content)
 }
 
 func (r *reader) readUnsealed(to rowSink) error {
@@ -116,10 +128,18 @@ func readParquet[T any](r *reader, s history.Stream, format *segment.Format[T], 
 	if first > last && !r.files.has(unsealedFile(s)) {
 		return nil
 	}
-	content, err := r.whole(unsealedFile(s))
+	content, err := r.historyFile(s, unsealedFile(s))
 	if err != nil {
 		return err
 	}
+	if err := eachRow(format, content, first, last, visit); err != nil {
+		return fmt.Errorf("%s: %w", unsealedFile(s), err)
+	}
+	return nil
+}
+
+// eachRow calls visit for the rows of a Parquet file, which must be numbered from first to last.
+func eachRow[T any](format *segment.Format[T], content []byte, first, last uint64, visit func(*T) error) error {
 	file, err := format.Open(bytes.NewReader(content), int64(len(content)), first, last)
 	for i := 0; err == nil && i < len(file.Groups); i++ {
 		var rows *segment.Rows[T]
@@ -131,10 +151,7 @@ func readParquet[T any](r *reader, s history.Stream, format *segment.Format[T], 
 			}
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", unsealedFile(s), err)
-	}
-	return nil
+	return err
 }
 
 // sequence numbers and checks the rows of one stream.

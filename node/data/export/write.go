@@ -132,7 +132,7 @@ func (w *writer) beginFile(name string) {
 		return
 	}
 	header := &zip.FileHeader{Name: name, Method: zip.Deflate, Modified: w.manifest.At}
-	if header.SetMode(0o600); strings.HasSuffix(name, parquetEnding) {
+	if header.SetMode(0o600); strings.Contains(name, parquetEnding) {
 		header.Method = zip.Store
 	}
 	w.member, w.err = w.zip.CreateHeader(header)

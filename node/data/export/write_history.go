@@ -1,10 +1,12 @@
 package export
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"tandem/fsm/access"
@@ -15,7 +17,11 @@ import (
 	"tandem/node/data/segment"
 )
 
-const parquetEnding = ".parquet"
+const (
+	parquetEnding = ".parquet"
+	// encryptedEnding is added to the name of an encrypted file.
+	encryptedEnding = ".enc"
+)
 
 func segmentFile(g *history.Segment) string { return "history/" + g.Name() }
 
@@ -91,33 +97,72 @@ func (w *writer) segments(ctx context.Context) error {
 			return fmt.Errorf("read %s: %w", g.Name(), err)
 		}
 		w.done += uint64(g.Bytes)
-		w.whole(segmentFile(g), g.Rows(), content)
+		if g.Stream != history.Audit {
+			w.whole(segmentFile(g), g.Rows(), content)
+		} else if err := w.auditFile(segmentFile(g), cdr.Span{First: g.First, Last: g.Last}, content); err != nil {
+			return err
+		}
 	}
 	return w.err
 }
 
-func writeUnsealed[T any](w *writer, s history.Stream, format *segment.Format[T], each func(cdr.Span, func(*T) error) error) error {
+// auditFile writes a file of the audit trail twice: encrypted for the import, and readable without the [auditValues].
+// The import needs the exact values, because the hash chain covers them.
+func (w *writer) auditFile(name string, span cdr.Span, content []byte) error {
+	w.whole(name+encryptedEnding, 0, w.lock.seal(content))
+	format := segment.Audit(w.Moment.catalogue.Serials)
+	return writeRows(w, w.beginRows(name, span), format, span, func(_ cdr.Span, visit func(*access.Audited) error) error {
+		return eachRow(format, content, span.First, span.Last, func(a *access.Audited) error {
+			a.Before, a.After = nil, nil
+			return visit(a)
+		})
+	})
+}
+
+// rowSource calls visit for each row of a span.
+type rowSource[T any] func(span cdr.Span, visit func(*T) error) error
+
+func writeUnsealed[T any](w *writer, s history.Stream, format *segment.Format[T], each rowSource[T]) error {
 	span := w.Moment.unsealed(s)
 	if span.First > span.Last {
 		return nil
 	}
-	rows := span.Last - span.First + 1
-	if w.beginFile(unsealedFile(s)); w.err != nil {
-		return w.err
-	}
-	file, err := format.NewWriter(w.out, int(rows))
-	if err != nil {
+	missing := span.Last - span.First + 1
+	counted := func(span cdr.Span, visit func(*T) error) error {
+		err := each(span, func(r *T) error {
+			missing, w.done = missing-1, w.done+rowWork
+			return visit(r)
+		})
+		if cdr.Incomplete(err) || err == nil && missing != 0 {
+			return fmt.Errorf("this node lacks %d rows of the history (%s): wait until it has fetched them, or use another node", missing, s)
+		}
 		return err
 	}
-	err = each(span, func(r *T) error {
-		w.file.Rows++
-		w.done += rowWork
-		return cmp.Or(file.Write(r), w.pause())
-	})
-	if cdr.Incomplete(err) || err == nil && w.file.Rows != rows {
-		return fmt.Errorf("this node lacks %d rows of the history (%s): wait until it has fetched them, or use another node", rows-w.file.Rows, s)
+	if s != history.Audit {
+		return writeRows(w, w.beginRows(unsealedFile(s), span), format, span, counted)
 	}
-	if err != nil {
+	var exact bytes.Buffer
+	if err := writeRows(w, &exact, format, span, counted); err != nil {
+		return err
+	}
+	return w.auditFile(unsealedFile(s), span, exact.Bytes())
+}
+
+// beginRows begins the file for the rows of a span, and returns its writer.
+func (w *writer) beginRows(name string, span cdr.Span) io.Writer {
+	if w.beginFile(name); w.err == nil {
+		w.file.Rows = span.Last - span.First + 1
+	}
+	return w.out
+}
+
+// writeRows writes the rows of a span as a Parquet file.
+func writeRows[T any](w *writer, out io.Writer, format *segment.Format[T], span cdr.Span, each rowSource[T]) error {
+	file, err := format.NewWriter(out, int(span.Last-span.First+1))
+	if err = cmp.Or(w.err, err); err != nil {
+		return err
+	}
+	if err := each(span, func(r *T) error { return cmp.Or(file.Write(r), w.pause()) }); err != nil {
 		return err
 	}
 	return file.Close(nil)
