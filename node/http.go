@@ -31,7 +31,7 @@ func (n *Node) openAPI() error {
 		Proposer: n.proposer, State: n, Cluster: n.cluster, Operator: n, Keyring: n, CDRs: n.opts.CDRs, Stats: n.stats, Traces: n, Vault: n.secrets.Vault,
 		Background:    &n.replica.Background,
 		Authenticated: n.web.Authenticated, Limited: &n.limited, RefusedSignIns: &n.refusedSignIns, DataDir: n.opts.DataDir,
-		RejectedNotices: &n.rejectedNotices, Budgets: &n.budgets, Profiles: &n.profiles,
+		RejectedNotices: &n.rejectedNotices, Budgets: &n.budgets, Downloads: &n.downloads,
 		Branches: n.Branches(), History: n.History(), Events: n.replica.Feed, SinkStatus: n.sinks.Status,
 		Ready: n.Ready, Now: n.LogTime, Alarms: n.Alarms, Certificates: n.showCertificates, Metrics: exporter, Logger: n.log,
 	}
@@ -98,7 +98,7 @@ func (n *Node) sources() metrics.Sources {
 	s.Traces, s.History = n.traces.Stats, n.archive.Status
 	s.APILimited, s.Throttled = n.limited.Totals, n.budgets.Rejected
 	s.RefusedSignIns, s.RejectedNotices = n.refusedSignIns.Load, n.rejectedNotices.Load
-	s.HTTPRejected, s.Profiles = n.web.TurnedAway, n.profiles.Totals
+	s.HTTPRejected, s.Profiles, s.ClusterExports = n.web.TurnedAway, n.downloads.Profiles, n.downloads.Exports
 	s.PanelRequests = func() map[[2]string]uint64 { return n.panel.Totals() } // the handler is created later
 	s.Sinks = n.sinks.Statuses
 	s.Unacknowledged = n.unacked.Totals

@@ -137,7 +137,7 @@ type Node struct {
 	web       web.Server // serves the API's port
 
 	limited                         limit.Limited
-	profiles                        api.ProfileCounts
+	downloads                       api.Downloads
 	budgets                         budget.Meter
 	refusedSignIns, rejectedNotices atomic.Uint64
 

@@ -161,8 +161,8 @@ type Config struct {
 	RefusedSignIns *atomic.Uint64
 	// RejectedNotices counts the notices of payment providers that were rejected. It may be nil.
 	RejectedNotices *atomic.Uint64
-	// Profiles counts the profiles that were taken. It may be nil.
-	Profiles *ProfileCounts
+	// Downloads counts the profiles and exports. It may be nil.
+	Downloads *Downloads
 	// Limited counts the requests that were rejected by a rate or size limit. It may be nil.
 	Limited *limit.Limited
 	// Budgets limits what each tenant uses of this node. If it is nil, the API has a meter of its own.
@@ -253,7 +253,7 @@ func New(cfg Config) (http.Handler, error) {
 	}
 	cfg.Budgets = cmp.Or(cfg.Budgets, new(budget.Meter))
 	cfg.RefusedSignIns = cmp.Or(cfg.RefusedSignIns, new(atomic.Uint64))
-	cfg.Profiles = cmp.Or(cfg.Profiles, new(ProfileCounts))
+	cfg.Downloads = cmp.Or(cfg.Downloads, new(Downloads))
 	cfg.RejectedNotices = cmp.Or(cfg.RejectedNotices, new(atomic.Uint64))
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

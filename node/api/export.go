@@ -51,9 +51,11 @@ func (s *server) exportCluster(ctx context.Context, in *struct{ Body client.Expo
 		request.SetHeader("Content-Type", client.ExportType)
 		m, err := s.cfg.Operator.Export(request.Context(), w, in.Body.Passphrase)
 		if err == nil {
+			s.cfg.Downloads.exports.add(exportWritten)
 			s.log.Info("export written", "index", m.Index, "files", len(m.Files))
 			return
 		}
+		s.cfg.Downloads.exports.add(exportFailed)
 		s.log.Warn("writing the export failed", "err", err)
 		p := problem.New(http.StatusInternalServerError, client.CodeInternal, "%s cannot write an export: %v", s.cfg.Node, err).
 			WithHint("check the open alarms for the cause, and request the export from another node")

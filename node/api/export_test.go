@@ -42,7 +42,8 @@ func (w *world) Export(ctx context.Context, out io.Writer, passphrase string) (e
 }
 
 func TestExportIsAuditedAndOnlyForAdministrators(t *testing.T) {
-	w := newWorld(t)
+	var counts Downloads
+	w := newWorldAt(t, fsm.Level, func(c *Config) { c.Downloads = &counts })
 	wants(t, w.as(client.RoleOperator).Export(t.Context(), io.Discard, exportPassphrase), http.StatusForbidden, client.CodeForbidden)
 	cron, _, err := w.admin.CreateToken(t.Context(), client.TokenSettings{Name: "cron", Role: client.RoleAdmin, Scopes: []string{"backup"}})
 	if err != nil {
@@ -57,6 +58,9 @@ func TestExportIsAuditedAndOnlyForAdministrators(t *testing.T) {
 	newest := w.state.Access.Trail(0, 1, nil)[0]
 	if newest.Action != core.KindBackupTaken || newest.By.Name != client.RoleAdmin {
 		t.Errorf("the newest audit entry is %+v", newest)
+	}
+	if got := counts.Exports(); got[exportWritten] != 1 || got[exportFailed] != 0 {
+		t.Errorf("counted %v", got)
 	}
 	if strings.Contains(w.logs.String(), exportPassphrase) {
 		t.Error("the log has the passphrase")

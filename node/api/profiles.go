@@ -3,10 +3,8 @@ package api
 import (
 	"bytes"
 	"context"
-	"maps"
 	"net/http"
 	"runtime/pprof"
-	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -27,30 +25,6 @@ func (s *server) addProfiles(api huma.API) {
 		Content:     map[string]*huma.MediaType{client.ProfileType: {}},
 	}
 	huma.Register(api, op, s.profile)
-}
-
-// ProfileCounts counts the profiles that a node has taken. It is safe for concurrent use, and its zero value is ready.
-type ProfileCounts struct {
-	mu    sync.Mutex // guards taken
-	taken map[string]uint64
-}
-
-// Totals returns the number of profiles of each kind.
-func (c *ProfileCounts) Totals() map[string]uint64 {
-	all := map[string]uint64{client.ProfileCPU: 0, client.ProfileHeap: 0, client.ProfileGoroutine: 0}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	maps.Copy(all, c.taken)
-	return all
-}
-
-func (c *ProfileCounts) add(kind string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.taken == nil {
-		c.taken = map[string]uint64{}
-	}
-	c.taken[kind]++
 }
 
 type takeProfile struct {
@@ -77,7 +51,7 @@ func (s *server) profile(ctx context.Context, in *takeProfile) (*huma.StreamResp
 			return nil, s.unavailable(ctx.Err())
 		}
 	}
-	s.cfg.Profiles.add(in.Kind)
+	s.cfg.Downloads.profiles.add(in.Kind)
 	s.log.Info("profile taken", "kind", in.Kind, "name", requesterFrom(ctx).token.Name)
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
 		ctx.SetHeader("Content-Type", client.ProfileType)

@@ -15,8 +15,8 @@ import (
 )
 
 func TestProfiles(t *testing.T) {
-	var counts ProfileCounts
-	w := newWorldAt(t, fsm.Level, func(c *Config) { c.Profiles = &counts })
+	var counts Downloads
+	w := newWorldAt(t, fsm.Level, func(c *Config) { c.Downloads = &counts })
 	for kind, unit := range map[string]string{client.ProfileCPU: "nanoseconds", client.ProfileHeap: "inuse_space", client.ProfileGoroutine: "TestProfiles"} {
 		compressed, err := w.admin.Profile(t.Context(), kind, time.Second)
 		if err != nil {
@@ -39,7 +39,7 @@ func TestProfiles(t *testing.T) {
 	}
 	_, err = w.admin.Profile(t.Context(), client.ProfileCPU, time.Second)
 	wants(t, err, http.StatusConflict, client.CodeConflict)
-	if got := fmt.Sprint(counts.Totals()); got != "map[cpu:1 goroutine:1 heap:1]" {
+	if got := fmt.Sprint(counts.Profiles()); got != "map[cpu:1 goroutine:1 heap:1]" {
 		t.Errorf("counted %s", got)
 	}
 }

@@ -69,6 +69,7 @@ type Sources struct {
 	Alarms         func() []alarm.Alarm
 	Throttled      func() map[string]uint64
 	Profiles       func() map[string]uint64
+	ClusterExports func() map[string]uint64
 	APILimited     func() map[[2]string]uint64
 	PanelRequests  func() map[[2]string]uint64
 	RefusedSignIns func() uint64
@@ -346,6 +347,11 @@ func (s *scrape) api(from *Sources) {
 	if from.Profiles != nil {
 		for kind, n := range from.Profiles() {
 			s.add(ProfilesTotal, float64(n), kind)
+		}
+	}
+	if from.ClusterExports != nil {
+		for result, n := range from.ClusterExports() {
+			s.add(ClusterExportsTotal, float64(n), result)
 		}
 	}
 	if from.PanelRequests != nil {

@@ -85,6 +85,7 @@ func sources(t *testing.T) Sources {
 		Throttled:       new(budget.Meter).Rejected,
 		APILimited:      func() map[[2]string]uint64 { return map[[2]string]uint64{{"import-rates", "too-large"}: 1} },
 		PanelRequests:   func() map[[2]string]uint64 { return map[[2]string]uint64{{"Pay", "ok"}: 1} },
+		ClusterExports:  func() map[string]uint64 { return map[string]uint64{"written": 3} },
 		Profiles:        func() map[string]uint64 { return map[string]uint64{"heap": 2} },
 		RefusedSignIns:  func() uint64 { return 1 },
 		Recordings:      func() recording.Stats { return recording.Stats{} },
@@ -137,7 +138,8 @@ func TestScrape(t *testing.T) {
 		`tandem_stir_total{action="verify",result="revoked"} 4`, `tandem_charge_rules_total{rule="vanished"} 2`,
 		`tandem_audio_verdicts_total{fault="callee",verdict="loss"} 3`,
 		`tandem_state_records{kind="account"} 1`, `tandem_state_time_seconds 1`, `tandem_outbox_depth 7`,
-		`tandem_refused_early_total{reason="unknown-source"} 1`, `tandem_profiles_total{kind="heap"} 2`, `go_goroutines`, `process_open_fds`,
+		`tandem_refused_early_total{reason="unknown-source"} 1`, `tandem_profiles_total{kind="heap"} 2`,
+		`tandem_cluster_exports_total{result="written"} 3`, `go_goroutines`, `process_open_fds`,
 	} {
 		if !strings.Contains(w.Body.String(), line) {
 			t.Errorf("no %s in\n%s", line, w.Body)

@@ -44,6 +44,8 @@ const (
 	APILimitedTotal = "tandem_api_limited_total"
 	// ProfilesTotal counts the profiles that the node has taken, by kind.
 	ProfilesTotal = "tandem_profiles_total"
+	// ClusterExportsTotal counts the exports of all data that the node has begun to write, by result.
+	ClusterExportsTotal = "tandem_cluster_exports_total"
 	// PanelRequestsTotal counts the requests to the VOS3000 web interface, by operation and result.
 	PanelRequestsTotal = "tandem_panel_requests_total"
 	// SignInsRefusedTotal counts rejected sign-in attempts of console users.
@@ -345,6 +347,7 @@ func all() []metric {
 		{HTTPRefusedTotal, "API connections rejected by the per-source or total connection limit.", counter, nil},
 		{TenantThrottledTotal, "Requests and commands that exceeded the budget of their tenant.", counter, []string{"resource"}},
 		{APILimitedTotal, "API requests rejected by a size, rate or capacity limit.", counter, []string{"operation", "code"}},
+		{ClusterExportsTotal, "Exports of all data that the node has written or failed to write.", counter, []string{"result"}},
 		{ProfilesTotal, "CPU, heap and goroutine profiles that the node has taken.", counter, []string{"kind"}},
 		{PanelRequestsTotal, "Requests of panels to the VOS3000 web interface.", counter, []string{"operation", "result"}},
 		{SignInsRefusedTotal, "Console sign-ins rejected for wrong credentials, a lockout or the rate limit.", counter, nil},
