@@ -238,7 +238,7 @@ old-exporter: ## build bin/tandem-export, which exports the data of build 508b85
 old-data: build old-exporter bin/$(OLD)/tandem $(STATICCHECK) ## lint the exporter, and move a cluster and random states of build 508b8565 to this version
 	@.ci/need sipp sip-tester
 	$(OLD_CHECKOUT); go vet ./cmd/tandem-export ./chaos; $(CURDIR)/$(STATICCHECK) ./cmd/tandem-export; \
-		go test -c -o $(CURDIR)/bin/$(OLD)/chaos.test ./chaos
+		go test ./cmd/tandem-export; go test -c -o $(CURDIR)/bin/$(OLD)/chaos.test ./chaos
 	@TANDEM_OLD=$(CURDIR)/bin/$(OLD)/tandem TANDEM_EXPORTER=$(CURDIR)/bin/tandem-export TANDEM_E2E_BIN=$(CURDIR)/bin/tandem \
 		.ci/timed old-data .ci/alone go test -tags e2e,upgrade -count=1 -v -timeout 20m -run '^TestOld' ./cmd/tandem/e2e
 

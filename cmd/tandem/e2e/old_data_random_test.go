@@ -4,6 +4,7 @@ package e2e_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -48,6 +49,11 @@ func TestOldRandomStates(t *testing.T) {
 			s := importOld(t, from, facts["calls"] != 0.0)
 			delete(facts, "calls")
 			compareFacts(t, facts, s)
+			for _, change := range s.Access.Trail(0, int(s.Counts().Changes), nil) {
+				if !change.Action.ChangesSettings() && fsm.AuditedCommand(&change) == nil {
+					t.Errorf("the command %s of change %d cannot be decoded", change.Action, change.Seq)
+				}
+			}
 			useRareRecords(t, s)
 		})
 	}
@@ -84,6 +90,12 @@ func importOld(t *testing.T, from string, calls bool) *fsm.State {
 	files, err := export.Open(to)
 	succeeds(t, err)
 	defer files.Close()
+	warnings := strings.Join(files.Manifest.Warnings, "\n")
+	for _, account := range []string{"rare-advance", "rare-spent", "rare-expired", "rare-refund-first", "rare-restored"} {
+		if !strings.Contains(warnings, strconv.Quote(account)) {
+			t.Errorf("no warning names %s:\n%s", account, warnings)
+		}
+	}
 	keys, err := vault.New(make([]byte, 32))
 	succeeds(t, err)
 	in, err := export.Read(t.Context(), files, export.Target{Passphrase: oldPassword, Vault: keys})
@@ -159,7 +171,7 @@ func factsOf(s *fsm.State) map[string]any {
 	}
 	s.Ledger.EachAccount(func(a *ledger.Account) {
 		operator := append(slices.Clone(a.Layers), ledger.Layer{})[0]
-		facts["money of "+a.ID] = []any{a.Balance.Funds + a.Balance.Gift, a.Arrears, a.Spent, a.Overdue, len(operator.Limits) > 0, len(operator.BlockCallee)}
+		facts["money of "+a.ID] = []any{a.Balance.Funds, a.Balance.Gift, a.Arrears, a.Spent, a.Overdue, len(operator.Limits) > 0, len(operator.BlockCallee)}
 	})
 	for _, change := range s.Access.Trail(0, 1000, nil) {
 		changed := len(change.Withheld)
@@ -195,6 +207,20 @@ func useRareRecords(t *testing.T, s *fsm.State) {
 		}
 	}
 	expect("after the import", "rare-gift", -1, 3, 0)
+	for id, gift := range map[string]billing.Amount{"rare-spent": 10, "rare-expired": 0} {
+		expect("after the import", id, 0, gift, 8)
+		do(&ledger.TopUp{Account: id, Amount: 20 * billing.Unit})
+		expect("after a top-up", id, 12, gift, 0)
+	}
+	// Each of these accounts has 100 of its own, and has paid 10 online, of which the provider has refunded 4.
+	for id, funds := range map[string][2]billing.Amount{"rare-refund-first": {96, 106}, "rare-undo-first": {100, 106}, "rare-restored": {110, 100}} {
+		expect("after the import", id, funds[0], 0, 0)
+		payment, _ := s.Ledger.Payment(s.Ledger.PaymentWith(id, id))
+		do(&ledger.TopUp{Account: id, Type: ledger.PaymentReversal, Undoes: cmp.Or(payment.UndoneBy, payment.Number)})
+		expect("after an undo", id, funds[1], 0, 0)
+		do(&checkout.Notice{Provider: "rare", Event: checkout.Refunded, ID: id, Amount: 4 * billing.Unit, Currency: "USD"})
+		expect("after a repeated notice", id, funds[1], 0, 0)
+	}
 	for amount := 1; amount <= 4; amount++ {
 		payment := s.Ledger.PaymentWith("rare-undo", strconv.Itoa(amount))
 		if undone := do(&ledger.TopUp{Account: "rare-undo", Type: ledger.PaymentReversal, Undoes: payment}); undone != (amount%2 == 1) {

@@ -58,6 +58,7 @@ func TestOldCluster(t *testing.T) {
 		})
 	}
 	t.Run("gap", func(t *testing.T) { exportWithGap(t, data) })
+	t.Run("links", func(t *testing.T) { exportWithLinks(t, data) })
 	if !maps.Equal(before, checksums(t, data)) {
 		t.Error("the old data directory has changed")
 	}
@@ -70,8 +71,32 @@ func moveOld(t *testing.T, from ...string) *lab {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	l := initialized(t)
-	l.must("cluster", "import", export, "--config", l.nodes[0].file(), "--passphrase-file", passphraseFile(t), "--successor")
+	out, errs, code := l.command("cluster", "import", export, "--config", l.nodes[0].file(), "--passphrase-file", passphraseFile(t), "--successor")
+	if code != 0 {
+		t.Fatalf("the import has the exit code %d:\n%s%s", code, out, errs)
+	}
+	for _, warning := range []string{"tandem cdr sink set warehouse --table", "tandem cdr sink set warehouse --node"} {
+		if !strings.Contains(out+errs, warning) {
+			t.Errorf("the import does not say %q:\n%s%s", warning, out, errs)
+		}
+	}
 	return l
+}
+
+// exportWithLinks exports a data directory that has symbolic links to the files and to the snapshots of another.
+func exportWithLinks(t *testing.T, data string) {
+	original, linked := t.TempDir(), t.TempDir()
+	const link = `cp -a "$0/." "$1" && cp -as "$1/." "$2" && rm -r "$2/raft/snapshots" && ln -s "$1/raft/snapshots" "$2/raft"`
+	succeeds(t, exec.CommandContext(t.Context(), "sh", "-c", link, data, original, linked).Run())
+	before := checksums(t, original)
+	moveOld(t, "--data-dir", linked)
+	if !maps.Equal(before, checksums(t, original)) {
+		t.Error("the exporter has written through a link")
+	}
+	succeeds(t, os.Symlink(".", filepath.Join(linked, "cdr", "loop")))
+	if out, err := exportOld(t, filepath.Join(t.TempDir(), "export"), "--data-dir", linked); err == nil || !strings.Contains(out, "contains it") {
+		t.Errorf("with a loop of links: %v\n%s", err, out)
+	}
 }
 
 // exportWithGap exports a copy of a data directory that has lost its CDRs and transfers.
@@ -121,6 +146,7 @@ func (o *oldCluster) fill() *siptest.Agent {
 		"account topup acme 2 --method bank --reference R-2",
 		"account payment undo 3",
 		"blacklist add 449098790000 --forever",
+		"cdr sink create warehouse --type postgres --url postgres://127.0.0.1:6543/billing --username tandem --node n2 --paused",
 	} {
 		o.must(strings.Fields(command)...)
 	}
@@ -268,6 +294,8 @@ func (o *oldCluster) worksIn(l *lab, old map[string][]map[string]any) {
 	if got := listing(l, "/invoices"); len(got) != 2 || got[0]["number"] != strings.Replace(first, "000001", "000002", 1) || got[1]["open"] != "0.00" {
 		t.Errorf("after the payment of %s and a further invoice: %v", first, got)
 	}
+	l.must("cdr", "sink", "set", "warehouse", "--table", "tandem_cdr_2", "--node", "n3")
+	l.must("cdr", "sink", "seek", "warehouse", "oldest", "--yes")
 	l.must("user", "audit", "verify")
 	l.must("cluster", "upgrade", "finish", "--yes")
 }

@@ -23,8 +23,10 @@ import (
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/directory"
+	"tandem/fsm/fraud"
 	"tandem/fsm/invoices"
 	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 	"tandem/node/data/backup"
@@ -81,6 +83,10 @@ func (a *alone) addRareRecords(t *testing.T, key []byte) {
 		"account rare-locked " + customer + "agent=rare-seller locked=true block_callee=12*,4490 deny_types=premium advance=90s",
 		"account rare-gift " + customer + "credit=100", "account rare-undo " + customer, "account rare-online " + customer,
 		"package rare currency=USD period=year price=1 gift=3", "subscription rare account=rare-gift package=rare",
+		"package rare-free currency=USD period=year gift=10", "account rare-advance " + customer + "advance=25h",
+		"account rare-spent " + customer, "subscription rare-spent account=rare-spent package=rare-free",
+		"account rare-expired " + customer, "subscription rare-expired account=rare-expired package=rare-free",
+		"account rare-refund-first " + customer, "account rare-undo-first " + customer, "account rare-restored " + customer,
 		"card_batch rare value=2 currency=USD rate_table=rare allow_callee=4* block_callee=4490",
 		"number_group rare numbers=12*", "account rare-carrier type=vendor currency=USD", "payment_provider rare type=webhook",
 		"channel rare url=smtp://10.9.9.6 username=u from=a@example.com", "mapping_gateway rare account=rare-undo addrs=10.9.9.9",
@@ -119,6 +125,19 @@ func (a *alone) addRareRecords(t *testing.T, key []byte) {
 	do(&calls.PurgeCDRs{From: 1, To: core.Time(workload.Start().Add(time.Minute).UnixMicro()), Unanswered: true})
 	do(&cards.Generate{Batch: "rare", PINs: []core.Hash{a.state.Cards.HashPIN("123456789012"), {2}, {3}}})
 	do(&cards.SetStatus{Batch: "rare", Last: 2, Status: cards.Active})
+	do(&fraud.PutBlacklistEntry{BlacklistEntry: fraud.BlacklistEntry{Number: "449012345", List: fraud.Malicious}})
+	do(&fraud.DeleteBlacklistEntry{Number: "449012345", List: fraud.Malicious})
+	do(&members.SetDrain{Node: "n1", By: "ann"})
+	do(&fsm.AdvanceTime{To: 1})
+	addRareMoney(do)
+}
+
+// addRareMoney books payments for the accounts of addRareRecords. The function do returns the count of a result.
+func addRareMoney(do func(core.Body) uint64) {
+	for _, account := range []string{"rare-spent", "rare-expired"} { // this spends 8 of the call credit of 10
+		do(&ledger.TopUp{Account: account, Amount: -8 * billing.Unit, Adjust: true})
+	}
+	do(&fsm.Delete{Entity: core.SubjectSubscription, ID: "rare-expired"})
 
 	for undos := range 4 { // the payments of 2 and 4 end up undone
 		number := do(&ledger.TopUp{Account: "rare-undo", Amount: billing.Amount(undos+1) * billing.Unit, Type: ledger.PaymentRecharge, Reference: fmt.Sprint(undos + 1)})
@@ -133,6 +152,20 @@ func (a *alone) addRareRecords(t *testing.T, key []byte) {
 	do(&checkout.Notice{Event: checkout.Reinstated, ID: "disputed", Amount: 5 * billing.Unit})
 	do(&ledger.TopUp{Account: "rare-online", Amount: -11 * billing.Unit})
 	do(&checkout.Notice{Event: checkout.Refunded, ID: "disputed", Amount: 4 * billing.Unit}) // becomes arrears
+
+	for _, story := range []string{"rare-refund-first refund undo", "rare-undo-first undo refund", "rare-restored undo undo refund"} {
+		account, steps, _ := strings.Cut(story, " ")
+		before := do(&ledger.TopUp{Account: account, Amount: 100 * billing.Unit})
+		do(&checkout.Notice{Event: checkout.Paid, ID: account, Account: account, Amount: 10 * billing.Unit})
+		number := before + 1
+		for step := range strings.FieldsSeq(steps) {
+			if step == "undo" {
+				number = do(&ledger.TopUp{Account: account, Type: ledger.PaymentReversal, Undoes: number})
+			} else {
+				do(&checkout.Notice{Event: checkout.Refunded, ID: account, Amount: 4 * billing.Unit})
+			}
+		}
+	}
 }
 
 func (a *alone) backUp(path string, key []byte) error {
@@ -162,14 +195,27 @@ func factsOf(s *fsm.State) map[string]any {
 	for kind := range core.SubjectKinds {
 		if e := fsm.EntityOf(kind); e != nil {
 			for _, r := range s.Records(e, "", 1000) {
+				if a, isAccount := r.(*ledger.Account); isAccount {
+					a.Advance = min(a.Advance, 24*time.Hour) // the limit of later releases
+				}
 				for _, f := range schema.Of(r).Where(func(f *schema.Field) bool { return f.IsSet() && !f.Secret }) {
 					facts["setting "+r.Subject().String()+" "+f.Path()] = []any{f.String(), f.Bytes()}
 				}
 			}
 		}
 	}
+	gifts := map[string]billing.Amount{}
+	for _, r := range s.Records(&ledger.SubscriptionEntity, "", 1000) {
+		u := r.(*ledger.Subscription)
+		gifts[u.Account] += u.Current.GiftLeft()
+	}
 	for _, a := range s.Ledger.Accounts("", 1000) {
-		facts["money of "+a.ID] = []any{a.Balance.Funds, a.Arrears, a.Spent, a.Overdue, a.ProviderLock, len(a.ProviderBlocks)}
+		// Call credit is not the customer's own money. The part of it that is missing from the balance is owed.
+		own, owed := a.Balance.Funds-gifts[a.ID]-a.ExpiredGift, billing.Amount(0)
+		if !a.Balance.Overdraft {
+			owed = max(-own-a.Balance.Credit, 0)
+		}
+		facts["money of "+a.ID] = []any{own + owed, gifts[a.ID], a.Arrears + owed, a.Spent, a.Overdue, a.ProviderLock, len(a.ProviderBlocks)}
 	}
 	for _, change := range s.Access.Trail(0, 1000, nil) {
 		changed := len(change.Withheld)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"tandem/fsm/cards"
@@ -68,9 +69,11 @@ func (x *exporter) export(ctx context.Context) error {
 		return err
 	}
 	h := &x.env.Head
+	x.notes = slices.Compact(x.notes)
 	return x.out.finish(object{
 		"format": 1, "level": 1, "at": value(reflect.ValueOf(h.At)), "index": x.state.Index(), "calls_in_progress": calls,
 		"source":   object{"cluster": x.head.ClusterID, "node": x.head.Node, "version": "508b8565", "generation": x.head.Generation},
+		"warnings": x.notes,
 		"hash_key": x.out.encrypt(string(h.HashKey[:])),
 		"cluster":  fields(core.Header{CDRs: h.CDRs, Transfers: h.Transfers, Changes: h.Changes, Calls: h.Calls, Generations: h.Generations}),
 	})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,9 @@ import (
 	"tandem/fsm/cdrs"
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
+	"tandem/fsm/fraud"
 	"tandem/fsm/ledger"
+	"tandem/fsm/members"
 	"tandem/fsm/schema"
 	"tandem/node/data/archive"
 	"tandem/node/data/cdr"
@@ -106,30 +109,47 @@ func (x *exporter) audit(ctx context.Context) error {
 	if err := x.rows.FillChanges(changes); err != nil {
 		return err
 	}
-	changes = nil
-	err := x.rows.Changes(ctx, x.env.Head.Changes, func(a *access.Audited) bool {
-		changes = append(changes, *a)
-		return true
-	})
-	missing := x.env.Head.Changes - uint64(len(changes))
-	if err == nil && missing > 0 {
-		err = x.lose(fmt.Sprintf("the first %d entries of the audit trail are missing", missing), "use the data directory of a node that has them")
+	gaps, missing := x.rows.MissingChanges(x.env.Head.Changes), uint64(0)
+	for _, gap := range gaps {
+		missing += gap.Last - gap.First + 1
 	}
+	if missing > 0 {
+		loss := fmt.Sprintf("%d entries of the audit trail are missing, the first is %d and the last is %d", missing, gaps[0].First, gaps[len(gaps)-1].Last)
+		if err := x.lose(loss, "use the data directory of a node that has them"); err != nil {
+			return err
+		}
+	}
+	changes, err := x.readChanges(ctx, gaps)
 	if err != nil {
 		return err
 	}
 	x.out.write("history/audit.jsonl", func(add func(object)) {
-		for seq := range missing { // an audit trail has no gaps
-			add(fields(access.Audited{
-				Seq: seq + 1, At: changes[len(changes)-1].At, Action: core.KindPut, About: core.Subject{Kind: core.SubjectCluster, ID: "cluster"},
-				By: access.Author{Reason: "this entry was missing from the data of build 508b8565"},
-			}))
-		}
+		next := uint64(1)
 		for _, a := range slices.Backward(changes) {
+			for ; next < a.Seq; next++ { // an audit trail has no gaps
+				add(fields(access.Audited{
+					Seq: next, At: a.At, Action: core.KindPut, About: core.Subject{Kind: core.SubjectCluster, ID: "cluster"},
+					By: access.Author{Reason: "this entry was missing from the data of build 508b8565"},
+				}))
+			}
 			add(change(a))
+			next++
 		}
 	})
 	return nil
+}
+
+// readChanges returns the entries of the audit trail around its gaps, newest first.
+func (x *exporter) readChanges(ctx context.Context, gaps []cdr.Span) (changes []access.Audited, err error) {
+	keep := func(a *access.Audited) bool {
+		changes = append(changes, *a)
+		return true
+	}
+	err = x.rows.Changes(ctx, x.env.Head.Changes, keep) // this stops at the newest gap
+	for _, gap := range slices.Backward(gaps) {
+		err = cmp.Or(err, x.rows.Changes(ctx, gap.First-1, keep))
+	}
+	return changes, err
 }
 
 // change converts an entry of the audit trail.
@@ -137,8 +157,13 @@ func change(a access.Audited) object {
 	if before, after := fsm.AuditedRecords(&a); before != nil && after != nil {
 		convertChange(&a, before, after)
 	}
-	if b, isImport := fsm.AuditedCommand(&a).(*dids.Import); isImport {
+	switch b := fsm.AuditedCommand(&a).(type) {
+	case *dids.Import:
 		a.After = core.Encode(nil, didImport{b})
+	case *fraud.DeleteBlacklistEntry:
+		a.After = extended(b, 2) // Exact and Account
+	case *members.SetDrain, *fsm.AdvanceTime:
+		a.After = extended(b, 1) // Persistent, or Automatic
 	}
 	if a.Action > core.KindReviewRates { // this kind of command has been removed
 		a.Action--
@@ -177,14 +202,19 @@ func convertChange(a *access.Audited, before, after core.Record) {
 	}
 }
 
+// extended encodes a value that has no extra fields, and to which later releases have added some fields before the end mark.
+// The new fields are zero. Each is encoded as a zero byte, like the end mark.
+func extended(v core.Encodable, added int) []byte {
+	return append(core.Encode(nil, v), make([]byte, added)...)
+}
+
 // didImport is the present encoding of an import of DIDs.
 type didImport struct{ *dids.Import }
 
 // Fields implements [core.Encodable].
 func (b didImport) Fields(c *wire.Codec) {
 	wire.Slice(c, &b.Rows, dids.MaxImportRows, func(c *wire.Codec, n *dids.DID) {
-		old := core.Encode(nil, n)
-		c.Fixed(append(old, 0, 0, 0)) // three fields were added before the end mark, which is a zero too
+		c.Fixed(extended(n, 3)) // Deferral, Awaits and Recheck
 	})
 	wire.Slice(c, &b.Only, core.MaxSettings, (*wire.Codec).U16)
 	c.Extra().End()

@@ -14,7 +14,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"unicode/utf8"
 )
@@ -76,7 +75,7 @@ func run(ctx context.Context, o options) (err error) {
 		fmt.Printf("%10d  %s\n", f.Rows, f.Name)
 	}
 	fmt.Printf("\nExported the state of %s to %s. Please note:\n", from.state.At().Std().Format("2006-01-02 15:04:05 UTC"), o.out)
-	for _, note := range slices.Compact(x.notes) {
+	for _, note := range x.notes {
 		fmt.Println("*", note)
 	}
 	return nil

@@ -28,6 +28,7 @@ type money struct {
 	transfers map[booking][]uint64      // the transfers of the stored payments, in order
 	credits   map[uint64]uint64         // by online payment: the payment that has credited its whole amount
 	returned  map[uint64]billing.Amount // by such a payment: its refunds and chargebacks
+	misbooked map[uint64]billing.Amount // by online payment: what its account has got of it, if an undo has made that wrong
 }
 
 // booking identifies the transfer of a payment.
@@ -38,52 +39,85 @@ type booking struct {
 }
 
 // convertMoney moves call credit and the value of sold cards to the ledger accounts in which later releases keep them.
-// The old ledger books these transfers, so that invoices and sums stay consistent. No customer gains or loses money.
+// The old ledger books these transfers, so that invoices and sums stay consistent. No customer gains or loses money:
+// its balance less its arrears and its unused call credit stays the same.
 func (x *exporter) convertMoney() error {
 	if err := cmp.Or(x.separateCallCredit(), x.sellCards()); err != nil {
 		return err
 	}
 	x.added = x.state.Ledger.TakeTransfers(x.tx)
-	x.transfers, x.credits, x.returned = map[booking][]uint64{}, map[uint64]uint64{}, map[uint64]billing.Amount{}
+	x.transfers = map[booking][]uint64{}
 	x.each(core.RecordPayment, func(_, record any) {
 		p := record.(*ledger.Payment)
 		x.transfers[booking{p.At, p.Account, p.Amount}] = nil
-		if o := x.onlineOf(p); o != nil && o.Amount == p.Amount && x.credits[o.Number] == 0 {
-			x.credits[o.Number], x.returned[p.Number] = p.Number, o.Amount-o.Booked
-		}
 	})
+	x.findCredits()
 	return nil
 }
 
-// separateCallCredit moves the unused call credit of subscriptions out of the balances.
+// findCredits finds the payments that have credited online payments. Later releases compute undos and refunds from such a
+// payment alone, so it counts only if the ledger agrees with that computation. The old build has undone the whole amount
+// even after a refund, and has not booked the refunds of a payment that was undone and restored.
+func (x *exporter) findCredits() {
+	x.credits, x.returned, x.misbooked = map[uint64]uint64{}, map[uint64]billing.Amount{}, map[uint64]billing.Amount{}
+	booked := map[uint64]billing.Amount{}
+	x.each(core.RecordPayment, func(_, record any) {
+		p := record.(*ledger.Payment)
+		o := x.onlineOf(p)
+		if o == nil {
+			return
+		}
+		if o.Amount == p.Amount && x.credits[o.Number] == 0 {
+			x.credits[o.Number] = p.Number
+		}
+		if x.credits[o.Number] != 0 && x.undoOf(p) == 0 {
+			booked[o.Number] += p.Amount
+		}
+	})
+	for number, credit := range x.credits {
+		o, _ := x.state.Checkout.Payment(number)
+		p, _ := x.state.Ledger.Payment(credit)
+		want := o.Booked
+		if x.undoOf(&p) != 0 {
+			want = 0
+		}
+		if booked[number] == want {
+			x.returned[credit] = o.Amount - o.Booked
+		} else {
+			x.misbooked[number] = booked[number]
+			delete(x.credits, number)
+		}
+	}
+}
+
+// separateCallCredit moves the unused call credit of subscriptions out of the balances, and returns expired credit to the
+// seller. Fees may have spent a part of the credit. The old build would collect that part from a later top-up, so it
+// becomes arrears.
 func (x *exporter) separateCallCredit() (err error) {
-	books, periods := x.state.Ledger, map[string][]*ledger.Usage{}
+	books, unused := x.state.Ledger, map[string]billing.Amount{}
 	x.each(core.RecordSubscription, func(_, record any) {
 		u := record.(*ledger.Subscription)
-		periods[u.Account] = append(periods[u.Account], &u.Current)
+		unused[u.Account] = unused[u.Account].Plus(u.Current.GiftLeft())
 	})
 	accounts := 0
 	x.each(core.RecordAccount, func(_, record any) {
 		a := record.(*ledger.Account)
-		a.Balance.Reserved = 0
-		// Fees may have spent a part of the credit. That part counts as used, because the account cannot pay it back.
-		moved, payable := billing.Amount(0), max(a.Balance.Available(), 0)
-		take := func(left billing.Amount) billing.Amount {
-			if !a.Balance.Overdraft {
-				left = min(left, payable-moved)
+		collect := func(kind ledger.TransferKind, amount billing.Amount, memo, seller, to string) {
+			t := ledger.Transfer{Kind: kind, Amount: amount, Currency: a.Currency, Memo: memo}
+			if amount > 0 && !books.Collect(x.tx, a, t, books.HouseBook(x.tx, seller, to, a.Currency)) {
+				err = cmp.Or(err, fmt.Errorf("the %s of account %q cannot be moved, because a balance would be out of range", memo, a.ID))
 			}
-			moved += left
-			return left
 		}
-		for _, u := range periods[a.ID] {
-			left := u.GiftLeft()
-			u.Drawn += left - take(left)
-		}
-		if a.ExpiredGift = take(a.ExpiredGift); moved > 0 {
+		arrears := a.Arrears
+		a.Balance.Reserved = 0
+		collect(ledger.TransferLapse, a.ExpiredGift, "expired call credit", books.SellerOf(a), "house:gifts")
+		collect(ledger.TransferGift, unused[a.ID], "unused call credit", "", giftBook+a.ID)
+		if a.ExpiredGift = 0; unused[a.ID] > 0 {
 			accounts++
-			t := ledger.Transfer{Kind: ledger.TransferGift, Amount: moved, Currency: a.Currency, Memo: "unused call credit"}
-			_, failed := books.Post(x.tx, t, a.Book(), books.HouseBook(x.tx, "", giftBook+a.ID, a.Currency))
-			err = cmp.Or(err, failed)
+		}
+		if a.Arrears > arrears {
+			x.note("Account %q has spent %s %s of its call credit on other charges than calls, and now owes this amount as arrears. "+
+				"Its DIDs are suspended until it pays.", a.ID, a.Arrears-arrears, a.Currency)
 		}
 	})
 	if accounts > 0 {
@@ -172,13 +206,21 @@ func (x *exporter) payment(p *ledger.Payment, line object) {
 		line["Undoes"] = x.original(p.Number)
 		return
 	}
+	if undo := x.undoOf(p); undo != 0 {
+		line["UndoneBy"] = undo
+	}
+}
+
+// undoOf returns the undo of a payment that is in force, or 0.
+func (x *exporter) undoOf(p *ledger.Payment) uint64 {
 	last := *p
 	for last.UndoneBy != 0 {
 		last, _ = x.state.Ledger.Payment(last.UndoneBy)
 	}
-	if last.Amount != p.Amount {
-		line["UndoneBy"] = last.Number
+	if last.Amount == p.Amount {
+		return 0
 	}
+	return last.Number
 }
 
 // original returns the payment at the start of a chain of undos.
@@ -198,9 +240,9 @@ func (x *exporter) settledBy(number uint64) uint64 {
 	return x.original(number)
 }
 
-// onlineOf returns the online payment that a payment has credited, or nil.
+// onlineOf returns the online payment that a payment has credited or returned, or nil.
 func (x *exporter) onlineOf(p *ledger.Payment) *checkout.Payment {
-	digits, found := strings.CutPrefix(p.Memo, "online payment ")
+	digits, found := strings.CutPrefix(strings.TrimPrefix(p.Memo, "refund or chargeback of "), "online payment ")
 	number, _ := strconv.ParseUint(digits, 10, 64)
 	if o, stored := x.state.Checkout.Payment(number); found && stored && p.Actor == "" && p.Method == o.Provider && p.Account == o.Account {
 		return &o
@@ -215,8 +257,12 @@ func (x *exporter) onlinePayment(o *checkout.Payment, line object) {
 		line["Credit"] = credit
 	} else if o.Credit != 0 || o.Status == checkout.Credited {
 		problem := fmt.Sprintf("%s %s was credited before the import: book later refunds and disputes by hand", o.Booked, o.Currency)
+		if booked, wrong := x.misbooked[o.Number]; wrong {
+			problem = fmt.Sprintf("%s %s remains after refunds and disputes, but its transfers and their undos add up to %s: "+
+				"check the balance, and book later refunds and disputes by hand", o.Amount-o.Returned(), o.Currency, booked)
+		}
 		line["Status"], line["Problem"] = uint8(checkout.Dismissed), problem
-		x.note("Online payment %d is marked as dismissed. %s.", o.Number, problem)
+		x.note("Online payment %d of account %q is marked as dismissed. %s.", o.Number, o.Account, problem)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"tandem/fsm/alarms"
 	"tandem/fsm/core"
 	"tandem/fsm/exports"
+	"tandem/fsm/ledger"
 	"tandem/fsm/rates"
 	"tandem/fsm/schema"
 )
@@ -22,6 +23,7 @@ import (
 // settings returns the settings of a record that are set and not secret, as the members of its line. It changes the record.
 func (x *exporter) settings(r core.Record) object {
 	renameValues(r)
+	x.checkSettings(r)
 	kind, blank := r.Subject().Kind, schema.Of(fsm.EntityOf(r.Subject().Kind).New(""))
 	var shown, hidden, exact schema.Fields
 	for _, f := range schema.Of(r).Where(func(f *schema.Field) bool { return f.IsSet() && !f.Secret }) {
@@ -44,6 +46,24 @@ func (x *exporter) settings(r core.Record) object {
 		line["exact_settings"] = core.Encode(nil, encoded{kind, exact})
 	}
 	return line
+}
+
+// maxAdvance is the longest advance_time that later releases accept.
+const maxAdvance = 24 * time.Hour
+
+// checkSettings names the settings that do not work as before, and lowers a value that is now out of range.
+func (x *exporter) checkSettings(record core.Record) {
+	switch r := record.(type) {
+	case *ledger.Account:
+		if r.Advance > maxAdvance {
+			x.note("The advance of account %q was %s. Its advance_time is 24h, which is now the maximum.", r.ID, r.Advance)
+			r.Advance = maxAdvance
+		}
+	case *exports.Sink:
+		if r.Type == exports.SinkPostgres || r.Type == exports.SinkClickHouse {
+			x.note("Sink %q fails until it has a new table, because the columns have changed. Run: tandem cdr sink set %[1]s --table NAME", r.ID)
+		}
+	}
 }
 
 var urlWithSecret = regexp.MustCompile(`https?://[^/?@\s]*[/?@]\S`)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"syscall"
 
 	"tandem/cluster"
@@ -91,11 +93,51 @@ func copyStopped(dir datadir.Dir, scratch string) error {
 		return fmt.Errorf("%s is in use, so stop its node first: %w", dir.Root, err)
 	}
 	for _, name := range []string{"raft", datadir.DirCDRs} {
-		if err := os.CopyFS(filepath.Join(scratch, name), os.DirFS(dir.Path(name))); err != nil {
+		if err := copyTree(dir.Path(name), filepath.Join(scratch, name), nil); err != nil {
 			return fmt.Errorf("copy %s: %w", dir.Path(name), err)
 		}
 	}
 	return nil
+}
+
+// copyTree copies a file or a directory. Unlike [os.CopyFS] it follows symbolic links, because the stores would write
+// through a copied link into the node's own files. The argument parents holds the directories that are being copied.
+func copyTree(from, to string, parents []fs.FileInfo) error {
+	info, err := os.Stat(from)
+	switch {
+	case err != nil:
+		return err
+	case info.Mode().IsRegular():
+		return copyFile(from, to)
+	case !info.IsDir():
+		return fmt.Errorf("%s is neither a file nor a directory", from)
+	case slices.ContainsFunc(parents, func(parent fs.FileInfo) bool { return os.SameFile(parent, info) }):
+		return fmt.Errorf("%s leads to a directory that contains it", from)
+	}
+	entries, err := os.ReadDir(from)
+	if err = cmp.Or(err, os.MkdirAll(to, 0o700)); err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if err := copyTree(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name()), append(parents, info)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func copyFile(from, to string) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, in)
+	return errors.Join(err, out.Close())
 }
 
 // replay restores the newest snapshot, and applies the log after it.
