@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"tandem/cluster"
+	"tandem/fsm"
+	"tandem/fsm/exports"
 	"tandem/node/data/export"
 	"tandem/node/data/secrets"
 	"tandem/node/host/config"
@@ -64,6 +66,9 @@ func Import(ctx context.Context, file config.Config, from *export.Files, how Imp
 		return Recovered{}, err
 	}
 	out.Imported, out.Warnings = &in.Counts, importWarnings(from)
+	r.machine.View(func(s *fsm.State) {
+		out.Warnings = append(out.Warnings, sinkWarnings(s.Exports.Sinks(), file.Node.Name)...)
+	})
 	return out, errors.Join(os.Remove(marker.Name()), durable.SyncDir(r.dir.Root))
 }
 
@@ -110,4 +115,16 @@ func importWarnings(from *export.Files) []string {
 		all = append(all, fmt.Sprintf("Calls in progress during the export: %d. Only the source has their charges.", n))
 	}
 	return append(all, from.Manifest.Warnings...)
+}
+
+// sinkWarnings names the sinks that are bound to another node than the importing node. A node's configuration does not have
+// the names of the other nodes, so only the operator knows whether they exist.
+func sinkWarnings(sinks []exports.Sink, node string) (all []string) {
+	for _, k := range sinks {
+		if k.Node != "" && k.Node != node {
+			all = append(all, fmt.Sprintf("Sink %q runs only on node %q. If this cluster has no node of that name, run: "+
+				"tandem cdr sink set %[1]s --node NODE", k.ID, k.Node))
+		}
+	}
+	return all
 }

@@ -6,10 +6,12 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"tandem/cluster/store"
+	"tandem/fsm/exports"
 	"tandem/fsm/history"
 	"tandem/node/data/cdr"
 	"tandem/node/data/export"
@@ -73,5 +75,12 @@ func TestImportCanBeRepeated(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
 	if stop(); rows.Run(stopped) != nil {
 		t.Error("the store cannot be closed")
+	}
+}
+
+func TestImportNamesSinksOfOtherNodes(t *testing.T) {
+	got := sinkWarnings([]exports.Sink{{ID: "anywhere"}, {ID: "here", Node: "n1"}, {ID: "elsewhere", Node: "former"}}, "n1")
+	if len(got) != 1 || !strings.Contains(got[0], `"elsewhere" runs only on node "former"`) {
+		t.Errorf("the warnings are %q", got)
 	}
 }
