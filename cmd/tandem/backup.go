@@ -224,7 +224,7 @@ func unrecovered(what string, c config.Config, err error) error {
 	case errors.Is(err, recovery.ErrSkip), recovery.Panicked(err):
 		f.Next = "find the command with tandem cluster log, and pass its position as --skip: tandem help internal-errors"
 	case errors.Is(err, recovery.ErrDataThere):
-		f.Next = "move everything except pki/ and cluster.json out of the data directory; existing data is never overwritten"
+		f.Next = "move everything except pki/, cluster.json and the configuration file out of the data directory; existing data is never overwritten"
 	case errors.Is(err, recovery.ErrOutbox):
 		f.Next = "move that file away to continue without it; its calls are then charged up to the time when they were last reported alive"
 	case errors.Is(err, recovery.ErrNoSurvivor):

@@ -36,15 +36,20 @@ func seriesOf(d *Document) seriesKey {
 // a restore.
 type series struct{ Last, Deleted uint64 }
 
+// PrefixFor returns the prefix of the numbers that an account's invoices or credit notes get on a day.
+func (s *State) PrefixFor(a *ledger.Account, creditNote bool, day int32) string {
+	from := s.exports.LetterheadFor(a)
+	prefix := cmp.Or(from.InvoicePrefix, exports.DefaultInvoicePrefix)
+	if creditNote {
+		prefix = cmp.Or(from.CreditPrefix, exports.DefaultCreditPrefix)
+	}
+	return strings.ReplaceAll(prefix, exports.YearMark, core.DateOf(day).Format("2006"))
+}
+
 // seriesFor returns the series of a new document. It rejects the document if there is no room for it, or if
 // it lacks something that cannot be added later. Every document passes this check.
 func (s *State) seriesFor(a *ledger.Account, d *Document) (seriesKey, core.Outcome) {
-	from := s.exports.LetterheadFor(a)
-	prefix := cmp.Or(from.InvoicePrefix, exports.DefaultInvoicePrefix)
-	if d.IsCreditNote() {
-		prefix = cmp.Or(from.CreditPrefix, exports.DefaultCreditPrefix)
-	}
-	k, others := seriesKey{d.Reseller, strings.ReplaceAll(prefix, exports.YearMark, core.DateOf(d.Date).Format("2006"))}, 0
+	k, others := seriesKey{d.Reseller, s.PrefixFor(a, d.IsCreditNote(), d.Date)}, 0
 	if s.series.Get(k) == nil {
 		table.Ranked(s.series).Above(&seriesKey{Reseller: k.Reseller}, func(other seriesKey) bool {
 			if other.Reseller == k.Reseller {

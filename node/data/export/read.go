@@ -75,6 +75,7 @@ type reader struct {
 	objects map[core.Subject]bool
 	refs    map[core.Subject]error // what to report if an object does not exist
 
+	firstDay  int32 // of a history in JSON Lines
 	catalogue *history.Catalogue
 	newest    history.Positions // the last rows in the files
 }

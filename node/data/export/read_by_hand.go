@@ -86,7 +86,7 @@ func (r *reader) applyByHand(state *fsm.State) error {
 			return err
 		}
 	}
-	if age := core.DayOf(state.At()) - r.head.Horizon; r.historyInLines() && int64(age) >= int64(state.Params().CDRDays) {
+	if age := core.DayOf(state.At()) - r.firstDay; r.historyInLines() && int64(age) >= int64(state.Params().CDRDays) {
 		return fmt.Errorf("%s has CDRs that are %d days old, and the cluster would delete them: leave them out, or raise CDR_DAYS_KEPT in parameters.jsonl",
 			linesFile(history.CDRs), age)
 	}
@@ -107,8 +107,22 @@ func (h *handApplier) record(k *kind) error {
 	if k.Kind == recordParameter {
 		return h.apply(fsm.Anyway, &core.SetParameter{Name: key.String(), Value: k.record().FieldByName("Value").String()})
 	}
-	prefix := strings.TrimPrefix(key.FieldByName("Reseller").String()+"."+key.FieldByName("Prefix").String(), ".")
-	next := fmt.Sprintf("%s%06d", prefix, k.record().FieldByName("Last").Uint()+1)
+	return h.series(key.FieldByName("Reseller").String(), key.FieldByName("Prefix").String(), k.record().FieldByName("Last").Uint())
+}
+
+// series continues a series of numbers. It rejects a series that no document would use, because the seller's next
+// invoice would then start again from 1.
+func (h *handApplier) series(reseller, prefix string, last uint64) error {
+	customer, today := &ledger.Account{Reseller: reseller}, core.DayOf(h.state.At())
+	var used []string
+	for _, day := range []int32{today, today - int32(core.DateOf(today).YearDay())} { // this year and last year
+		used = append(used, h.state.Invoices.PrefixFor(customer, false, day), h.state.Invoices.PrefixFor(customer, true, day))
+	}
+	if !slices.Contains(used, prefix) {
+		return at("key.prefix", fmt.Errorf("the seller's letterhead gives the prefixes %q and %q, not %q: set its invoice_prefix or credit_prefix in %s",
+			used[0], used[1], prefix, h.kinds[core.RecordLetterhead].file()))
+	}
+	next := fmt.Sprintf("%s%06d", strings.TrimPrefix(reseller+"."+prefix, "."), last+1)
 	if err := h.apply(fsm.Anyway, &invoices.SetNumbers{Next: []string{next}}); err != nil {
 		return err
 	}

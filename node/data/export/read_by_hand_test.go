@@ -53,6 +53,9 @@ func TestExampleOfTheManual(t *testing.T) {
 	if counts := s.state.Counts(); counts.CDRs != 1 || s.store.MissingRows() > 0 || len(s.rows()) != int(counts.CDRs+counts.Transfers+counts.Changes) {
 		t.Errorf("the history has %d rows of %+v", len(s.rows()), counts)
 	}
+	if day, _ := s.state.Ledger.Horizon(); day != 0 {
+		t.Errorf("the records before %s count as expired", core.FormatDate(day))
+	}
 	s.must(&cards.Redeem{PIN: s.state.Cards.HashPIN("483920174655"), Account: "bob"})
 	if r := s.apply(&cards.Redeem{PIN: s.state.Cards.HashPIN("551872093341"), Account: "bob"}); r.Code == core.OK || funds("bob") != amount("22.5") {
 		t.Errorf("a card that was not sold gives %s, and bob has %s", r.Code, funds("bob"))
@@ -121,7 +124,10 @@ func TestMistakesAreNamed(t *testing.T) {
 		{"parameters.jsonl", `"800"`, `"1"`, `raise CDR_DAYS_KEPT`},
 		{"parameters.jsonl", `"800"`, `"long"`, `parameters.jsonl, line 1: `},
 		{"invoice_series.jsonl", `153`, `150`, `invoice_series.jsonl, line 1: last: must be at least 1, and not lower`},
-		{"history/cdrs.jsonl", `"ended": "2027`, `"ended": "2028`, `history/cdrs.jsonl, line 1: at: is required, and must not be later`},
+		{"history/cdrs.jsonl", `"ended": "2027`, `"ended": "2028`, `history/cdrs.jsonl, line 1: ended: is required, and must not be in the future`},
+		{"invoice_series.jsonl", `INV-2027-`, `RE-2027-`, `line 1: key.prefix: the seller's letterhead gives the prefixes "INV-2027-" and`},
+		{"invoice_series.jsonl", `INV-2027-`, `INV-2027`, `line 1: key.prefix: `},
+		{"letterheads.jsonl", `INV-{year}-`, `RE-{year}-`, `invoice_series.jsonl, line 1: key.prefix: `},
 		{"acounts.jsonl", ``, `{}`, `acounts.jsonl is not a file of an export`},
 		{"phones.jsonl", ``, `{}`, `phones.jsonl cannot be written by hand`},
 		{"manifest.json", `1`, `0`, `manifest.json: format: must be 1`},

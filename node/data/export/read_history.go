@@ -191,7 +191,11 @@ func (r *reader) readHistoryLines(to rowSink) error {
 	var link core.Hash
 	hasher := table.NewHasher(r.head.HashKey)
 	err := readLines(r, history.CDRs, func(q *sequence, c *cdrs.CDR) error {
-		c.At = cmp.Or(c.At, c.Ended, c.Started)
+		if c.At == 0 {
+			if c.At = cmp.Or(c.Ended, c.Started); c.At <= 0 || c.At > q.latest {
+				return at("ended", errors.New("is required, and must not be in the future"))
+			}
+		}
 		if err := q.next(&c.Seq, c.At, c); err != nil {
 			return err
 		}
@@ -260,8 +264,10 @@ func (r *reader) deriveFromHistory() error {
 	if err == nil && (stated.CDRs > h.CDRs || stated.Transfers > h.Transfers || stated.Changes > 0 && len(recent) == 0 || stated.Changes > h.Changes) {
 		err = fmt.Errorf("the history ends before the rows that %s counts: %w", manifestFile, ErrDamaged)
 	}
-	// All earlier rows have expired.
-	h.Horizon, h.Forgotten = slices.Min(append(slices.Collect(maps.Keys(days)), core.DayOf(h.At))), core.Hash{}
+	r.firstDay = slices.Min(append(slices.Collect(maps.Keys(days)), core.DayOf(h.At)))
+	if !r.files.ByHand() { // all earlier rows have expired
+		h.Horizon, h.Forgotten = r.firstDay, core.Hash{}
+	}
 	for _, d := range days {
 		err = cmp.Or(err, r.add(core.RecordDay, d))
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"strings"
 	"syscall"
 
 	"tandem/cluster"
@@ -68,6 +69,9 @@ func Import(ctx context.Context, file config.Config, from *export.Files, how Imp
 	out.Imported, out.Warnings = &in.Counts, importWarnings(from)
 	r.machine.View(func(s *fsm.State) {
 		out.Warnings = append(out.Warnings, sinkWarnings(s.Exports.Sinks(), file.Node.Name)...)
+		if off := s.Standing().Off; off != 0 {
+			out.Warnings = append(out.Warnings, "These duties are off until you run tandem cluster branch resume: "+strings.Join(off.Names(), ", "))
+		}
 	})
 	return out, errors.Join(os.Remove(marker.Name()), durable.SyncDir(r.dir.Root))
 }
@@ -109,8 +113,8 @@ func importWarnings(from *export.Files) []string {
 	}
 	all = append(all, "Calls, payments and changes on the source after the log time above are not included.",
 		"Sign in with a user or token of the source. The password and token that tandem init has shown work only if the source had no token.",
-		"This cluster cannot play the source's recordings. Download those that you need before you delete the source's keys.",
-		"This cluster cannot restore the source's backups. Take a new backup now.")
+		"The export has no recordings. Download those that you need before you delete the source's keys.",
+		"This cluster has no backup yet. Take one now.")
 	if n := from.Manifest.Calls; n > 0 {
 		all = append(all, fmt.Sprintf("Calls in progress during the export: %d. Only the source has their charges.", n))
 	}

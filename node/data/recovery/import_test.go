@@ -49,7 +49,7 @@ func TestImportCanBeRepeated(t *testing.T) {
 				cancel()
 			}
 		}
-		return Import(ctx, node, from, Importing{Now: time.Now(), Meet: noCards}, slog.New(slog.DiscardHandler))
+		return Import(ctx, node, from, Importing{Now: time.Now(), Meet: noCards, Original: Kept}, slog.New(slog.DiscardHandler))
 	}
 	_, err = run("euro", false)
 	if used, _ := dir.Used(); err == nil || used != "" || dir.CheckImport() != nil {
@@ -60,6 +60,8 @@ func TestImportCanBeRepeated(t *testing.T) {
 	}
 	if r, err := run("EUR", false); err != nil || r.Generation != 2 || r.Branch == "" || r.Imported.Accounts != 1 || dir.CheckImport() != nil {
 		t.Fatalf("the repetition returns %+v, %v", r, err)
+	} else if !strings.Contains(strings.Join(r.Warnings, ""), "branch resume: addresses") {
+		t.Errorf("the warnings do not say what a copy leaves off: %q", r.Warnings)
 	}
 	if _, err = run("EUR", false); !errors.Is(err, ErrDataThere) {
 		t.Errorf("a second import returns %v", err)
