@@ -58,6 +58,12 @@ func (a *app) applyCommand() *cobra.Command {
 			}
 			r.docs = append(r.docs, doc)
 		}
+		if (r.exitCode || r.prune) && len(objects.Covered(r.docs)) == 0 {
+			return &cli.Failure{
+				Code: cli.ExitFailed, What: "nothing was compared, because the files have no objects or parameters",
+				Next: "check the file names, or write the files with tandem config export",
+			}
+		}
 		return r.run(ctx, c)
 	})
 	return cmd

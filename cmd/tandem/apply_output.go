@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"tandem/cmd/tandem/internal/cli"
 	"tandem/cmd/tandem/internal/objects"
@@ -70,6 +71,12 @@ func (r *applyRun) summary() string {
 	}
 	if slices.ContainsFunc(r.steps, func(s objects.Step) bool { return s.Note == objects.PasswordNotCompared }) {
 		text += "\na dry run does not compare passwords"
+	}
+	if r.exitCode || r.prune {
+		text += "\ncompared only what the files cover: " + strings.Join(objects.Covered(r.docs), ", ")
+	}
+	if unset := objects.Unset(r.docs); len(unset) > 0 {
+		text += fmt.Sprintf("\nsecrets that were not set, because their optional references have no value: %d (%v)", len(unset), unset[0])
 	}
 	if r.ofTenants > 0 {
 		text += fmt.Sprintf("\nobjects and settings that customers, resellers or identity providers have added, which are left alone: %d", r.ofTenants)

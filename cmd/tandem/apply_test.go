@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,9 +14,11 @@ import (
 	"tandem/cmd/tandem/internal/objects"
 	"tandem/fsm"
 	"tandem/fsm/access"
+	"tandem/fsm/alarms"
 	"tandem/fsm/lists"
 	"tandem/node/call/passport/passporttest"
 	"tandem/node/client"
+	"tandem/node/monitor"
 )
 
 const describedBusiness = `
@@ -303,4 +306,28 @@ func TestSeveralGateways(t *testing.T) {
 	}
 	s.output("gateway list --where colour=red", 1)
 	s.output("gateway list --where priority=high", 1)
+}
+
+func TestApplySaysWhatItHasLeftOut(t *testing.T) {
+	s := driftSandbox(t)
+	s.commit(&alarms.InstallAlarmRules{Rules: monitor.ReadyRules()})
+	s.check(os.Mkdir("git", 0o700))
+	s.write(map[string]string{
+		"empty": "", "rules": "alarm_rule = [{id = 'disk'}]", "git/p": "phone = [{number = '1001', account = 'acme', password = '${?file:secrets/1001}'}]",
+	})
+	for _, c := range []struct {
+		line string
+		code int
+		want string
+	}{
+		{"apply -f empty --dry-run --exit-code", cli.ExitFailed, "nothing was compared"},
+		{"apply -f empty --prune", cli.ExitFailed, "nothing was compared"},
+		{"apply -f rules --dry-run --exit-code", 0, "compared only what the files cover: alarm rules"},
+		{"apply -f git/p", 0, "1 (the file git/secrets/1001 is missing"},
+		{"apply -f git/p --dry-run", 0, "without its password"},
+	} {
+		if out := s.output(c.line, c.code); !strings.Contains(out, c.want) {
+			t.Errorf("%s: %s", c.line, out)
+		}
+	}
 }

@@ -101,7 +101,7 @@ func Explain(err error) *Failure {
 			Code: ExitUnreachable, What: "the node's certificate is not signed by a trusted CA", Why: err.Error(),
 			Next: "set --ca or TANDEM_CA to the cluster's ca.pem",
 		}
-	case errors.As(err, &away):
+	case errors.As(err, &away) && !errors.Is(err, context.Canceled):
 		return &Failure{
 			Code: ExitUnreachable, What: strings.TrimSuffix(err.Error(), away.Error()) + "no node answers at " + strings.Join(away.Addrs, ", "),
 			Why: away.Err.Error(), Next: "set --addr or TANDEM_ADDR to a node's address, as tandem init printed it; if it is correct, start that node",

@@ -107,11 +107,7 @@ func (a applier) plan(o Object, old settings.Object, moved func(string) (bool, e
 		w.step.Action, w.step.Note, w.Rates = Unchanged, "skipped, because the account is not waiting to move", nil
 		return w, err
 	}
-	var stored schema.Fields
-	if old.JSON != nil {
-		stored = old.Settings
-	}
-	o, lacking, err := o.withStoredSecrets(stored)
+	o, lacking, err := o.withStoredSecrets(old)
 	if err != nil {
 		return w, err
 	}

@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -37,6 +38,20 @@ type extraSetting struct {
 	value      string // as it is stored, or else the entries
 	entries    []any  // if set, the documents have the setting, and lack only these of its entries
 	party      string // who has last changed the setting; empty: unknown
+}
+
+// Covered returns the sorted names of the kinds that [Survey] compares for some documents.
+func Covered(docs []Document) []string {
+	kinds := map[string]bool{}
+	for _, doc := range docs {
+		for _, o := range doc.Objects {
+			kinds[core.Plural(o.Entity.Name())] = true
+		}
+		if doc.Parameters != nil {
+			kinds["parameters"] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(kinds))
 }
 
 // Survey compares a cluster with documents. It changes nothing.

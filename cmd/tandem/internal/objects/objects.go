@@ -40,6 +40,8 @@ type Document struct {
 	RateDecks       []RateDeck
 	Reconciliations []Reconciliation
 	Dir             string // directory against which relative file names are resolved
+
+	unset []error // see [Unset]
 }
 
 // Object is one object in a document, with the settings that the document specifies.

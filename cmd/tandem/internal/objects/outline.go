@@ -6,6 +6,7 @@ import (
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
+	"tandem/node/monitor"
 )
 
 // outline holds what all objects of an entity have in common. Listing all settings again for each object would cost more than
@@ -45,6 +46,11 @@ func builtIn(e *core.Entity) map[string]schema.Fields {
 	all := map[string]schema.Fields{}
 	for _, r := range fsm.New(fsm.Config{}).Records(e, "", client.MaxBatch) {
 		all[r.Subject().ID] = schema.Of(r)
+	}
+	if e.Kind == core.SubjectAlarmRule { // the leader adds them
+		for _, r := range monitor.ReadyRules() {
+			all[r.ID] = schema.Of(&r)
+		}
 	}
 	return all
 }

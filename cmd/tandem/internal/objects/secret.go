@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"tandem/cmd/tandem/internal/cli"
+	"tandem/cmd/tandem/internal/settings"
 	"tandem/fsm/core"
 	"tandem/fsm/schema"
 	"tandem/node/client"
@@ -140,6 +141,12 @@ func (d *Document) Resolve(env func(string) string) (failed error) {
 					err = fmt.Errorf("the content of %s is too long or invalid", cmp.Or(r.variable, r.file))
 				}
 			}
+			if err == nil && secret == "" {
+				if r.file != "" {
+					r.file = d.path(r.file)
+				}
+				d.unset = append(d.unset, r.errMissing())
+			}
 			if o.referring = append(o.referring, at.setting); err != nil {
 				failed = cmp.Or(failed, o.failed(fmt.Errorf("%s: %w", at.setting, err)))
 			}
@@ -149,15 +156,23 @@ func (d *Document) Resolve(env func(string) string) (failed error) {
 	return failed
 }
 
-// withStoredSecrets makes the optional references without a value keep what is stored in an existing object. It returns a
-// note if a new object will lack a password. The argument stored is nil for a new object.
-func (o Object) withStoredSecrets(stored schema.Fields) (_ Object, note string, err error) {
+// Unset says for each optional reference without a value where [Document.Resolve] has looked for it.
+func Unset(docs []Document) (all []error) {
+	for _, d := range docs {
+		all = append(all, d.unset...)
+	}
+	return all
+}
+
+// withStoredSecrets makes the optional references without a value keep what is stored in an object, which may not exist yet.
+// It returns a note if the object will lack a password.
+func (o Object) withStoredSecrets(old settings.Object) (_ Object, note string, err error) {
 	if outlineOf(o.Entity).secrets == nil {
 		return o, "", nil
 	}
 	urls := map[place]string{}
-	if o.referring != nil {
-		replaceSecrets(o.Entity, stored.Export(), func(at place, text string) string {
+	if o.referring != nil && old.JSON != nil {
+		replaceSecrets(o.Entity, old.Settings.Export(), func(at place, text string) string {
 			urls[at] = text
 			return text
 		})
@@ -169,7 +184,7 @@ func (o Object) withStoredSecrets(stored schema.Fields) (_ Object, note string, 
 			return text
 		case !r.optional || at.url && urls[at] == "":
 			err = fmt.Errorf("%s: %w", at.setting, r.errMissing())
-		case stored == nil:
+		case old.JSON == nil, at.setting == "password" && old.Members["has_password"] != true:
 			note = joined(note, fmt.Sprintf("without its %s, because %v", at.setting, r.errMissing()))
 		}
 		return urls[at]
