@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -105,13 +106,19 @@ func (a *app) previewRoutes(ctx context.Context, c *client.Client, _ string, pla
 	if p.Replayed < p.Calls {
 		summary += fmt.Sprintf(", in a sample of %d calls", p.Calls)
 	}
+	route := func(gateway string) string {
+		if slices.Contains(p.Down, gateway) {
+			return gateway + " (down now)"
+		}
+		return cmp.Or(gateway, "(rejected)")
+	}
 	if len(p.Down) > 0 {
-		summary += ", while these gateways are down: " + strings.Join(p.Down, ", ")
+		summary += ", now or when these gateways are back: " + strings.Join(p.Down, ", ")
 	}
 	type M = client.RouteMove
 	return showPreview(a, p, summary, p.Moves, []render.Column[M]{
-		cli.Col("FROM", func(m M) any { return cmp.Or(m.From, "(rejected)") }),
-		cli.Col("TO", func(m M) any { return cmp.Or(m.To, "(rejected)") }),
+		cli.Col("FROM", func(m M) any { return route(m.From) }),
+		cli.Col("TO", func(m M) any { return route(m.To) }),
 		cli.Col("CALLS", func(m M) any { return m.Calls }),
 		cli.Col("TALK", func(m M) any { return m.Talk }),
 		cli.Col("EXAMPLE", func(m M) any { return m.Callee }),

@@ -53,8 +53,8 @@ var rerouteSteps = []step{
 }
 
 // Reroute returns for each call the route that it would try first if it were repeated a day after its start, or "" if it would
-// be rejected. It skips the gateways that the given node cannot reach. The calls must be in the order of their starts. Reroute
-// changes nothing, and calls yield after each call.
+// be rejected. It skips the gateways that the given node cannot reach, or none if the node is "". The calls must be in the order of
+// their starts. Reroute changes nothing, and calls yield after each call.
 func (s *State) Reroute(past []PastCall, node core.NodeID, yield func()) []string {
 	r, first := s.admission.reader(0), make([]string, len(past))
 	for i := range past {

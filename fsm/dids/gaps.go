@@ -65,3 +65,20 @@ func (s *State) targetGap(n *DID, t Target) core.Gap {
 
 // Reachable reports whether no gap blocks a DID.
 func (s *State) Reachable(n *DID) bool { return core.RejectBlocked(s.Gaps(n)).Code == core.OK }
+
+// CutOff counts the rented DIDs that would get no more calls if a gateway changed from old to next. For a deletion, next is nil.
+func (s *State) CutOff(old, next core.Record) (count int) {
+	account, lost := s.directory.StopsDelivering(old, next), map[string]bool{}
+	if account == "" {
+		return 0
+	}
+	s.dids.Each(func(_ string, n *DID) {
+		if _, known := lost[n.Supplier]; !known {
+			lost[n.Supplier] = s.directory.Delivers(n.Supplier) && !s.directory.DeliversWithout(n.Supplier, account)
+		}
+		if n.Account != "" && lost[n.Supplier] {
+			count++
+		}
+	})
+	return count
+}

@@ -7,6 +7,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm/core"
+	"tandem/fsm/schema"
 )
 
 // MaxImportRows is the highest number of rows in one [Import]. The limit keeps the command from delaying calls.
@@ -62,6 +63,8 @@ func (b *Import) apply(tx *core.Tx, s *State) core.Outcome {
 type ImportPlan struct {
 	Only []uint16 // as in [Import]
 	New  int      // how many of the rows are not in the inventory yet
+	// Changes is true if a row is new, or has other settings than its record.
+	Changes bool
 
 	spans []span
 }
@@ -90,6 +93,7 @@ func (p *ImportPlan) Add(s *State, row *DID) error {
 		if o.Code != core.OK {
 			return fmt.Errorf("%s", o.Detail)
 		}
+		p.Changes = p.Changes || n == nil || len(schema.Of(next).Unlike(schema.Of(n))) > 0
 		n = next.(*DID)
 	}
 	p.spans = append(p.spans, n.span())

@@ -120,11 +120,25 @@ func (s *State) mayPick(n *DID, customer *ledger.Account) (o core.Outcome) {
 		case o.Code != core.OK:
 		case a.Locked || a.Overdue || a.Expired(s.env.Now):
 			o = core.Reject(core.Conflict, fmt.Sprintf("account %q is locked or has expired: ask the provider", a.ID))
-		case a.CannotPayArrears() || !s.ledger.CoversFees(a, p.Setup, s.firstMonth(n, a, p, n.WholeMonth)):
+		case !s.coversStart(n, a, p):
 			o = core.Reject(core.Conflict, fmt.Sprintf("account %q cannot pay the set-up fee and the first month of DID %s: top it up first", a.ID, n.Number))
 		}
 	})
 	return o
+}
+
+func (s *State) coversStart(n *DID, a *ledger.Account, p Prices) bool {
+	return !a.CannotPayArrears() && s.ledger.CoversFees(a, p.Setup, s.firstMonth(n, a, p, n.WholeMonth))
+}
+
+// Overdrawn returns the customer or reseller that could not pay the first fees if a DID were assigned now, or "".
+func (s *State) Overdrawn(n *DID) (account string) {
+	s.eachPayer(n, func(a *ledger.Account, p Prices) {
+		if account == "" && s.env.Now >= n.FeesFrom && (p.Setup > 0 || p.Monthly > 0) && !s.coversStart(n, a, p) {
+			account = a.ID
+		}
+	})
+	return account
 }
 
 // mayRoute checks that a customer sends calls only to its own gateways, phones and menus. The customer may also keep a

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"tandem/fsm/core"
 	"tandem/fsm/ledger"
 	"tandem/fsm/schema"
 	"tandem/fsm/table"
@@ -29,16 +30,34 @@ func (s *State) OwnsCaller(a *ledger.Account, caller string) bool {
 
 // Delivers reports whether an enabled gateway can deliver the calls of a supplier to DIDs. The gateway must belong to
 // the supplier, or to a customer account, which may be the same company. If the supplier is empty, any gateway counts.
-func (s *State) Delivers(supplier string) bool {
-	if s.ix.delivering[supplier] > 0 {
+func (s *State) Delivers(supplier string) bool { return s.DeliversWithout(supplier, "") }
+
+// DeliversWithout is like [State.Delivers], but ignores the gateways of one account.
+func (s *State) DeliversWithout(supplier, ignored string) bool {
+	if supplier != ignored && s.ix.delivering[supplier] > 0 {
 		return true
 	}
 	for account := range s.ix.delivering {
-		if supplier == "" || s.ledger.FindAccount(account).Type == ledger.Customer {
+		if account != ignored && (supplier == "" || s.ledger.FindAccount(account).Type == ledger.Customer) {
 			return true
 		}
 	}
 	return false
+}
+
+// StopsDelivering returns the account whose last gateway for DIDs stops delivering if a record changes from old to next, or "".
+// Either record may be nil, or may be something other than a gateway.
+func (s *State) StopsDelivering(old, next core.Record) string {
+	deliverer := func(r core.Record) string {
+		if g, is := r.(interface{ deliverer() string }); is {
+			return g.deliverer()
+		}
+		return ""
+	}
+	if account := deliverer(old); account != deliverer(next) && s.ix.delivering[account] == 1 {
+		return account
+	}
+	return ""
 }
 
 // deliverer returns the gateway's account if the gateway delivers calls to DIDs, or else "".

@@ -163,7 +163,7 @@ func (s *server) catchUp(ctx context.Context, method string) *problem.Error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if _, err := s.cfg.Cluster.ReadIndex(ctx); err != nil {
-		return s.unavailable(err)
+		return s.unread(err)
 	}
 	return nil
 }

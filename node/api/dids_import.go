@@ -15,9 +15,13 @@ import (
 // commit them in batches.
 func (s *server) importDIDs(ctx context.Context, in *importObjects) (*object[client.DIDImport], error) {
 	done, err := s.importFile(ctx, objectfile.DIDs(), in, func(s *server, file *objectfile.Reader) (client.ObjectImport, error) {
-		out, err := s.checkDIDFile(file)
+		out, changes, err := s.checkDIDFile(file)
 		if err != nil {
 			return out, unimportable(err)
+		}
+		if !changes {
+			s.noteUnchanged(ctx)
+			return out, nil
 		}
 		err = eachDIDBatch(file, func(rows []dids.DID, lines []int) error {
 			r, err := s.commit(ctx, "", &dids.Import{Rows: rows, Only: file.Only})
@@ -29,8 +33,9 @@ func (s *server) importDIDs(ctx context.Context, in *importObjects) (*object[cli
 	return &object[client.DIDImport]{Index: done.Index, Body: client.DIDImport(done)}, err
 }
 
-// checkDIDFile checks all rows of a file against the inventory. It holds the state's lock for one batch at a time.
-func (s *server) checkDIDFile(file *objectfile.Reader) (out client.ObjectImport, _ error) {
+// checkDIDFile checks all rows of a file against the inventory, and reports whether any row would change it. It holds the state's
+// lock for one batch at a time.
+func (s *server) checkDIDFile(file *objectfile.Reader) (out client.ObjectImport, changes bool, _ error) {
 	plan := dids.ImportPlan{Only: file.Only}
 	err := eachDIDBatch(file, func(rows []dids.DID, lines []int) (err error) {
 		s.cfg.State.View(func(st *fsm.State) {
@@ -44,13 +49,13 @@ func (s *server) checkDIDFile(file *objectfile.Reader) (out client.ObjectImport,
 		return err
 	})
 	if err != nil {
-		return out, err
+		return out, false, err
 	}
 	if err := plan.Check(); err != nil {
-		return out, tabular.Unreadable("%w", err)
+		return out, false, tabular.Unreadable("%w", err)
 	}
 	out.New = plan.New
-	return out, nil
+	return out, plan.Changes, nil
 }
 
 // eachDIDBatch calls f with as many rows as fit into one command, and with their line numbers.

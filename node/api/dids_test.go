@@ -126,3 +126,17 @@ func TestDIDsInThePortal(t *testing.T) {
 	shop(200, http.MethodGet, "/cdrs?part=4420712", "", `"items":[]`)
 	shop(200, http.MethodGet, "/cdrs?number=442071234567", "", `"items":[]`)
 }
+
+func TestRepeatedDIDImportChangesNothing(t *testing.T) {
+	w := newWorld(t)
+	for i, c := range []struct {
+		fee       string
+		unchanged bool
+	}{{"1", false}, {"1", true}, {"2", false}} {
+		index := w.index
+		res, body := w.request(http.MethodPost, client.Prefix+"/dids/import", w.token(client.RoleAdmin), "number,monthly_fee,currency\n4930100,"+c.fee+",USD\n")
+		if res.StatusCode != http.StatusOK || (res.Header.Get(client.HeaderOutcome) == client.OutcomeUnchanged) != c.unchanged {
+			t.Errorf("import %d: %s, outcome %q, %d log entries", i, body, res.Header.Get(client.HeaderOutcome), w.index-index)
+		}
+	}
+}

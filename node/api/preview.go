@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -43,7 +42,7 @@ func (s *server) inPreview(ctx context.Context, do func(*server) error) (index u
 	case turn <- struct{}{}:
 		defer func() { <-turn }()
 	case <-ctx.Done():
-		return 0, s.unavailable(ctx.Err())
+		return 0, s.unread(ctx.Err())
 	}
 	budget.From(ctx).Waited(arrived)
 	return s.onCopy(ctx, do)
@@ -135,22 +134,17 @@ func (s *server) movedCalls(
 	var day replay.Sample
 	_, since, partial, err := s.eachOfLastDay(ctx, day.Add)
 	if err != nil {
-		return nil, s.unavailable(err)
+		return nil, s.unread(err)
 	}
 	past, node, yield := day.Calls(), core.NodeID(s.cfg.Node), s.cfg.Background.Task()
 	out.Index, err = onCopy(ctx, func(inner *server) error {
-		var before, after []string
-		inner.cfg.State.View(func(st *fsm.State) { before = st.Calls.Reroute(past, node, yield) })
+		var before, after replay.Routes
+		inner.cfg.State.View(func(st *fsm.State) { before = replay.Route(st, past, node, yield) })
 		if err := change(inner); err != nil {
 			return err
 		}
-		inner.cfg.State.View(func(st *fsm.State) { after = st.Calls.Reroute(past, node, yield) })
+		inner.cfg.State.View(func(st *fsm.State) { after = replay.Route(st, past, node, yield) })
 		out.Body = replay.Moves(past, before, after)
-		inner.cfg.State.View(func(st *fsm.State) {
-			if m := st.Members.FindMember(node); m != nil {
-				out.Body.Down = slices.Clone(m.Unreachable)
-			}
-		})
 		return nil
 	})
 	out.Body.Since, out.Body.Calls, out.Body.Partial = since, day.Total, partial

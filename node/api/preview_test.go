@@ -73,16 +73,21 @@ func TestPreviewOfRoutes(t *testing.T) {
 	}
 }
 
-// The calls that a gateway would get if it answered go to another gateway today, and a change of that gateway moves them.
-func TestPreviewSkipsGatewaysThatAreDown(t *testing.T) {
+// The calls that a gateway would get if it answered go to another gateway today, and a change of either gateway moves them.
+func TestPreviewWithGatewaysThatAreDown(t *testing.T) {
 	w := newWorld(t)
 	w.business()
 	w.chat(1, "442079460000")
 	w.script(w.token(client.RoleAdmin), `200 PUT /gateways/routing/dead {"account":"telco","addrs":["203.0.113.7"],"prefixes":["4420"]}`)
 	w.owned(&calls.Beat{Unreachable: []string{"dead"}})
-	p, err := w.admin.PreviewRoutes(t.Context(), planOf(`PATCH /gateways/routing/telco-out {"disabled":true}`))
-	if err != nil || p.Moved != 1 || len(p.Down) != 1 {
-		t.Errorf("%+v, %v", p, err)
+	for plan, want := range map[string][2]string{
+		`PATCH /gateways/routing/telco-out {"disabled":true}`: {"telco-out", "dead"}, // as the last resort
+		`PATCH /gateways/routing/dead {"prefixes":["33"]}`:    {"dead", "telco-out"}, // when it is back
+	} {
+		p, err := w.admin.PreviewRoutes(t.Context(), planOf(plan))
+		if err != nil || p.Moved != 1 || len(p.Down) != 1 || [2]string{p.Moves[0].From, p.Moves[0].To} != want {
+			t.Errorf("%s: %+v, %v", plan, p, err)
+		}
 	}
 }
 

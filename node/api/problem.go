@@ -117,6 +117,16 @@ func (s *server) unavailable(err error) *problem.Error {
 	return p
 }
 
+// unread is like [server.unavailable], for a request that has not proposed any change.
+func (s *server) unread(err error) *problem.Error {
+	p := s.unavailable(err)
+	if p.Code == client.CodeTimeout && !errors.Is(err, context.Canceled) {
+		p = problem.New(p.Status, p.Code, "the cluster did not answer in time%s", nodesAway(s.cfg.Cluster.Status())).WithHint("try again in a moment")
+		p.RetryAfter = retryAfter
+	}
+	return p
+}
+
 // inDoubt returns the error for a change that was sent to the leader but got no response. The change may already be in
 // the Raft log and may still be committed later.
 func (s *server) inDoubt() *problem.Error {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"tandem/fsm/certificates"
 	"tandem/fsm/core"
 	"tandem/fsm/dids"
+	"tandem/fsm/directory"
 	"tandem/fsm/fraud"
 	"tandem/fsm/ivr"
 	"tandem/fsm/lists"
@@ -103,6 +105,8 @@ func deletionWarnings(st *fsm.State, who *requester, about core.Subject) []warni
 	switch r := st.Record(about).(type) {
 	case *access.User:
 		return loginWarnings(st, who, r, nil)
+	case *directory.MappingGateway, *directory.RoutingGateway:
+		return supplyWarnings(st, r, nil)
 	case *certificates.Certificate:
 		if r.Issued.Expires > st.At() {
 			return warn("the nodes present this certificate for %s, so TLS connections to these names can fail without it", someOf(r.Names))
@@ -141,14 +145,34 @@ func settingsWarnings(st *fsm.State, who *requester, put *fsm.Put) []warning {
 			return diverted(n, about.ID)
 		}
 	case core.SubjectDID:
-		if _, isAccess := st.Record(core.Subject{Kind: core.SubjectAccessNumber, ID: about.ID}).(*ivr.AccessNumber); !isAccess {
-			return nil
+		if next, valid := st.Try(put).(*dids.DID); valid {
+			return saleWarnings(st, st.DIDs.Find(about.ID), next)
 		}
-		if next, _ := st.Try(put).(*dids.DID); readiness.Diverts(next, about.ID) && !readiness.Diverts(st.DIDs.Find(about.ID), about.ID) {
-			return diverted(next, about.ID)
+	case core.SubjectMapping, core.SubjectRouting:
+		if old := st.Record(about); st.Directory.StopsDelivering(old, nil) != "" {
+			return supplyWarnings(st, old, cmp.Or(st.Try(put), old))
 		}
 	}
 	return nil
+}
+
+func supplyWarnings(st *fsm.State, old, next core.Record) []warning {
+	if count := st.DIDs.CutOff(old, next); count > 0 {
+		return warn("no other trunk delivers the calls to some rented DIDs (%d), so these calls will be rejected", count)
+	}
+	return nil
+}
+
+// saleWarnings finds the harm that a change of a DID does. For a new DID, old is nil.
+func saleWarnings(st *fsm.State, old, next *dids.DID) (warnings []warning) {
+	_, isAccess := st.Record(core.Subject{Kind: core.SubjectAccessNumber, ID: next.Number}).(*ivr.AccessNumber)
+	if isAccess && readiness.Diverts(next, next.Number) && !readiness.Diverts(old, next.Number) {
+		warnings = diverted(next, next.Number)
+	}
+	if account := st.DIDs.Overdrawn(next); account != "" && (old == nil || old.Account != next.Account) {
+		warnings = append(warnings, warn("account %q cannot pay the first fees of this DID: the rest becomes arrears, which stop its calls", account)...)
+	}
+	return warnings
 }
 
 func diverted(n *dids.DID, number string) []warning {

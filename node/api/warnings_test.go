@@ -24,6 +24,9 @@ import (
 
 func TestWarningsStopAChangeUntilItIsConfirmed(t *testing.T) {
 	const second = `PATCH /users/boris {"disabled":false}`
+	const supplied = `PUT /gateways/mapping/supply {"account":"telco","addrs":["198.51.100.7"],"delivers_dids":true}
+		PUT /dids/4930100 {"account":"acme","supplier":"telco"}
+		PUT /dids/4930101 {"supplier":"telco"}`
 	hash := login.Hash(userPassword)
 	for _, c := range []struct {
 		before, request, warning string
@@ -51,6 +54,16 @@ func TestWarningsStopAChangeUntilItIsConfirmed(t *testing.T) {
 		{before: `PUT /blacklist/4930123 {"memo":"fraud"}`, request: `PUT /blacklist/4930123 {"memo":"spam"}`, warning: "fraud", onlyIfAsked: true},
 		{before: `PUT /dids/4930100 {"account":"acme"}`, request: `PUT /access-numbers/4930100 {"service":"echo"}`, warning: "no caller", onlyIfAsked: true},
 		{before: `PUT /access-numbers/4930100 {"service":"echo"}`, request: `PUT /dids/4930100 {"account":"acme"}`, warning: "no caller", onlyIfAsked: true},
+		{request: `PUT /dids/4930100 {"account":"acme","setup_fee":"900000"}`, warning: "cannot pay", onlyIfAsked: true},
+		{request: `PUT /dids/4930100 {"account":"acme","setup_fee":"0.01"}`},
+		{before: supplied, request: `DELETE /gateways/mapping/supply`, warning: "rented DIDs (1)", onlyIfAsked: true},
+		{before: supplied, request: `PATCH /gateways/mapping/supply {"disabled":true}`, warning: "rented DIDs (1)", onlyIfAsked: true},
+		{before: supplied, request: `PATCH /gateways/mapping/supply {"delivers_dids":false}`, warning: "rented DIDs (1)", onlyIfAsked: true},
+		{before: supplied, request: `PATCH /gateways/mapping/supply {"max_calls":9}`},
+		{
+			before:  supplied + "\n" + `PUT /gateways/mapping/second {"account":"telco","addrs":["198.51.100.8"],"delivers_dids":true}`,
+			request: `DELETE /gateways/mapping/supply`,
+		},
 		{request: `DELETE /card-batches/b`, warning: "2 cards", onlyIfAsked: true},
 		{before: `PUT /number-lists/emergency {"numbers":["112"]}`, request: `DELETE /number-lists/emergency`, warning: "all calls", onlyIfAsked: true},
 	} {

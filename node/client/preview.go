@@ -56,7 +56,7 @@ type RoutePreview struct {
 	Moved    int         `json:"moved" doc:"Number of replayed calls whose first route changes"`
 	Moves    []RouteMove `json:"moves" nullable:"false" doc:"The 50 largest groups of those calls"`
 	Partial  bool        `json:"partial,omitempty" doc:"True if CDRs are missing on this node or lost, so that the figures may be too low"`
-	Down     []string    `json:"down,omitempty" doc:"Routing gateways that this node cannot reach now. They get no calls, before or after the changes"`
+	Down     []string    `json:"down,omitempty" doc:"Routing gateways that this node cannot reach now. A move from or to one of them applies when it is back, or to calls that have no other route"`
 }
 
 // RouteMove counts the calls that would move from one first route to another.

@@ -44,9 +44,17 @@ func TestConsoleSellsAndInvoicesADID(t *testing.T) {
 
 	d.run(`location.hash = "/customers?open=acme&tab=dids"`)
 	d.click("Sell a number")
-	d.fill("Number", number, "Last number of range", "44207900009", "Supplier account", "telco", "Set-up fee", "5")
+	d.fill("Number", number, "Last number of range", "44207900009", "Supplier account", "telco", "Set-up fee", "900000")
 	d.sees("Supplier's IP addresses", "Customer's server address")
 	d.inspect("sell a DID")
+	before := d.lab.must("config", "export", "--kind", "did,mapping_gateway,routing_gateway")
+	d.click("Save")
+	d.sees("cannot pay the first fees")
+	if asking := d.lab.must("config", "export", "--kind", "did,mapping_gateway,routing_gateway"); asking != before {
+		t.Fatalf("the sale has made changes before its question:\n%s", asking)
+	}
+	d.click("Do not make the change")
+	d.fill("Set-up fee", "5")
 	d.click("Save")
 	d.sees("Path of a call", "Gateway acme")
 	stop := d.dial(supplier, number[:6], load.CallersConfig{CPS: 10, Calls: 1, Talk: time.Second})

@@ -7,6 +7,7 @@ import (
 
 	"tandem/fsm"
 	"tandem/fsm/calls"
+	"tandem/fsm/core"
 	"tandem/node/client"
 )
 
@@ -54,11 +55,32 @@ func (s *Sample) Calls() []calls.PastCall {
 	return s.kept
 }
 
+// Routes holds the first route of each call, or "" for a call that would be rejected.
+type Routes struct {
+	now   []string
+	later []string // when the gateways that are down are back
+	down  []string
+}
+
+// Route routes calls as the given node would.
+func Route(s *fsm.State, past []calls.PastCall, node core.NodeID, yield func()) Routes {
+	r := Routes{now: s.Calls.Reroute(past, node, yield)}
+	r.later = r.now
+	if m := s.Members.FindMember(node); m != nil && len(m.Unreachable) > 0 {
+		r.down, r.later = slices.Clone(m.Unreachable), s.Calls.Reroute(past, "", yield)
+	}
+	return r
+}
+
 // Moves compares the first routes that past calls take before and after a change.
-func Moves(past []calls.PastCall, before, after []string) client.RoutePreview {
-	out, moves := client.RoutePreview{Replayed: len(past)}, map[[2]string]client.RouteMove{}
+func Moves(past []calls.PastCall, before, after Routes) client.RoutePreview {
+	out, moves := client.RoutePreview{Replayed: len(past), Down: after.down}, map[[2]string]client.RouteMove{}
 	for i := range past {
-		if k := [2]string{before[i], after[i]}; k[0] != k[1] {
+		k := [2]string{before.now[i], after.now[i]}
+		if k[0] == k[1] { // a gateway that is down can hide a move
+			k = [2]string{before.later[i], after.later[i]}
+		}
+		if k[0] != k[1] {
 			m := moves[k]
 			moves[k] = client.RouteMove{From: k[0], To: k[1], Calls: m.Calls + 1, Talk: m.Talk + client.Seconds(past[i].Talk), Callee: past[i].Callee}
 			out.Moved++

@@ -72,6 +72,9 @@ func SimulatedSource(st *fsm.State, in *client.SimulateRequest, start *calls.Sta
 	if in.MappingGateway == "" && in.Source == "" {
 		in.MappingGateway = firstMappingGateway(st, in.Account)
 	}
+	if g, _ := st.Directory.Device(in.MappingGateway); g != nil && in.Account != "" && in.Account != g.Account {
+		return problem.BadField("body.account", in.Account, "does not own the chosen gateway or phone: enter only one of them")
+	}
 	if phone := core.PhoneOf(in.MappingGateway); phone != "" {
 		start.Phone = phone
 		if at := st.Directory.Bindings(phone); in.Source == "" && len(at) > 0 { // the phone calls from where it has registered

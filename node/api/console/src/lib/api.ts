@@ -61,6 +61,8 @@ type Options = {
   quiet?: boolean;
   /** confirmed is false to get the warnings about a change as a rejection, and true once the user has accepted them. */
   confirmed?: boolean;
+  /** accepted lists the warnings that the user has already accepted. */
+  accepted?: string[];
   onAnswer?: (headers: Headers) => void;
 };
 
@@ -162,7 +164,7 @@ export async function change<T>(method: string, path: string, options: Options =
     return answer;
   } catch (error) {
     if (error instanceof Refusal && error.problem.warnings) {
-      await acceptWarnings(error.problem.warnings);
+      if (error.problem.warnings.some((text) => !options.accepted?.includes(text))) await acceptWarnings(error.problem.warnings);
       return change(method, path, { ...keyed, confirmed: true });
     }
     if (error instanceof Refusal && error.problem.code === "outdated") refresh();

@@ -31,6 +31,8 @@ function translate(text: string): string {
     const values = pattern.exec(text);
     if (values) return translation.replace(/\{(\d)\}/g, (_, i) => translate(values[Number(i) + 1]));
   }
+  // The gateways that a call has skipped, as in ": a (is disabled), b (is closed)".
+  if (/^: \S+ \(.*\)$/.test(text)) return text.replace(/(?<=\S \()(?:[^()]|\([^()]*\))*(?=\))/g, translate);
   const [, kind, name] = /^([A-Za-z ]+) ("[^"]*")$/.exec(text) ?? []; // an object, such as routing gateway "telco"
   if (kind && /[^ -~]/.test(label(kind))) return `${label(kind)} ${name}`;
   // An error often starts with the value that it is about, or with its context, as in "currency: is required".

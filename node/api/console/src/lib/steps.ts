@@ -1,11 +1,16 @@
 // Forms that make several changes.
-import { change, newKey, Refusal } from "./api";
+import { ask, change, newKey, Refusal, transferTimeout } from "./api";
+import { acceptWarnings } from "./outcome";
 import type { PlannedRequest } from "./types";
 
 /** Steps sends the changes of one form. After a failure the form can be sent again, and nothing is created twice. */
 export class Steps {
   private state = new Map<string, { key: string; done?: boolean }>();
   private planned?: PlannedRequest[];
+  /** copy is the path of the dry run that gets the requests instead of the cluster. */
+  private copy?: string;
+  /** warnings are those that the dry run has given, or that the user has accepted. */
+  private warnings: string[] = [];
 
   /** plan returns the requests that make would send with these steps, and sends none. */
   async plan(make: (steps: Steps) => Promise<unknown>) {
@@ -14,6 +19,28 @@ export class Steps {
     trial.planned = [];
     await make(trial);
     return trial.planned;
+  }
+
+  /** rehearse tries several steps in a dry run, so that their errors and questions come before the first change. */
+  async rehearse(make: (steps: Steps) => Promise<unknown>) {
+    if ((await this.plan(make)).length < 2) return;
+    const copy = await ask<{ id: string }>("POST", "/dry-runs", { timeout: transferTimeout }).catch(() => undefined);
+    if (!copy) return; // the node is busy with another dry run, so each real step asks for itself
+    const trial = new Steps();
+    trial.state = structuredClone(this.state);
+    trial.copy = `/dry-runs/${copy.id}`;
+    await make(trial).finally(() => ask("DELETE", trial.copy!).catch(() => {})); // it also ends by itself
+    if (trial.warnings.length) await acceptWarnings(trial.warnings);
+    this.warnings = trial.warnings;
+  }
+
+  private async tryOnCopy(method: string, path: string, options: { body: unknown; etag?: null }) {
+    const attempt = (confirmed: boolean) => ask(method, `${this.copy}/api/v1${path}`, { ...options, key: newKey(), confirmed });
+    await attempt(false).catch((error) => {
+      if (!error.problem?.warnings) throw error;
+      this.warnings.push(...error.problem.warnings);
+      return attempt(true);
+    });
   }
 
   /** send keeps a step's idempotency key until the cluster has accepted or rejected the step. */
@@ -28,7 +55,9 @@ export class Steps {
         const content = body instanceof Blob ? { file: await body.text() } : { body };
         return void this.planned.push({ method, path: target, ...content } as PlannedRequest);
       }
-      await change(method, target, { key: step.key, body, etag: creating ? null : undefined });
+      const options = { body, etag: creating ? null : undefined };
+      if (this.copy) await this.tryOnCopy(method, target, options);
+      else await change(method, target, { ...options, key: step.key, accepted: this.warnings });
       this.state.set(name, { key: newKey(), done: true });
     } catch (error) {
       if (error instanceof Refusal && error.decided) step.key = newKey();
@@ -45,7 +74,7 @@ export class Steps {
   async undo(path: string) {
     const name = `PUT ${path}`;
     const step = this.state.get(name);
-    if (!step?.done) return;
+    if (!step?.done || this.copy) return;
     await change("DELETE", path);
     this.state.delete(name);
   }

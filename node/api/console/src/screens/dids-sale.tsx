@@ -72,20 +72,24 @@ export function SellDID() {
   const needsOutbound = mayConnect && onto && !onto.outbound.length;
 
   /** A rejected or cancelled sale leaves nothing behind. */
-  async function sell(values: Values) {
+  async function sell({ number, ...values }: Values) {
+    const id = await digits(number);
+    const old = await stocked(id);
+    if (old?.account && old.account !== values.account)
+      throw new FieldError("number", t("{0} already rents this number.", old.account));
     try {
-      await store(values);
+      await steps.rehearse((trial) => store(trial, id, old, values));
+      await store(steps, id, old, values);
     } catch (error) {
       if (!(error instanceof Refusal && error.transient) && !sold.current) await steps.undoAll();
       throw error;
     }
+    sold.current = true;
+    if (values.no_rest && !old?.no_rest) await steps.send("PATCH", child("/dids", id), { no_rest: null }); // it applies only to this sale
+    go(to("/dids", { open: id }));
   }
 
-  async function store({ number, target, addrs, server, no_rest, ...settings }: Values) {
-    const id = await digits(number);
-    const old = await stocked(id);
-    if (old?.account && old.account !== settings.account)
-      throw new FieldError("number", t("{0} already rents this number.", old.account));
+  async function store(steps: Steps, id: string, old: DID | undefined, { target, addrs, server, no_rest, ...settings }: Values) {
     // Stock the number first, so that an invalid number leaves no new gateway behind.
     if (!old && (addrs || server)) await steps.send("PUT", child("/dids", id), { last: settings.last });
     if (addrs) {
@@ -103,9 +107,6 @@ export function SellDID() {
       ...settings,
       no_rest: no_rest ? true : undefined,
     });
-    sold.current = true;
-    if (no_rest && !old?.no_rest) await steps.send("PATCH", child("/dids", id), { no_rest: null }); // it applies only to this sale
-    go(to("/dids", { open: id }));
   }
 
   function destination() {

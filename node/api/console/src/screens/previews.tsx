@@ -54,7 +54,9 @@ export function DeckRoutesPreview({ file, addressOf }: { file: File; addressOf: 
 }
 
 function Moves({ of: p }: { of: RoutePreview }) {
-  const route = (name?: string) => name ?? <b>{t("Rejected")}</b>;
+  const route = (name?: string) =>
+    !name ? <b>{t("Rejected")}</b> : p.down?.includes(name) ? <b>{t("{0} (down now)", name)}</b> : name;
+  const down = p.down?.filter((name) => p.moves.some((m) => m.from === name || m.to === name)) ?? [];
   return (
     <>
       {p.partial && <Incomplete />}
@@ -66,7 +68,11 @@ function Moves({ of: p }: { of: RoutePreview }) {
             : t("None of the {0} calls since {1} would take another route.", count(p.replayed), clock(p.since))}{" "}
         {p.replayed < p.calls && t("These calls are a sample of {0} calls.", count(p.calls))}
       </p>
-      {p.down && <p>{t("These gateways are down now, and get no calls in this comparison: {0}", p.down.join(", "))}</p>}
+      {down.length > 0 && (
+        <p class="notice warn">
+          {t("Down now: {0}. Until a gateway is back, it gets only the calls that have no other route.", down.join(", "))}
+        </p>
+      )}
       {p.moved > 0 && (
         <Table
           rows={p.moves}
