@@ -94,11 +94,13 @@ func TestSoak(t *testing.T) {
 	s.quiet()
 	short := hangUp()
 	for i := range s.c.Nodes() {
-		now := s.use(i)
-		t.Logf("%s: %s at first, %s now", s.c.Name(i), before[i], now)
-		if now.goroutines > before[i].goroutines*3/2+20 || now.descriptors > before[i].descriptors*3/2+20 || now.heap > before[i].heap*2+64<<20 {
-			t.Errorf("%s holds more than at first: %s, now %s", s.c.Name(i), before[i], now)
-		}
+		first, now := before[i], usage{}
+		within(t, 20*time.Second, s.c.Name(i)+" holds no more than at first", func() (bool, string) { // media sockets are kept for 10 s
+			now = s.use(i)
+			return now.goroutines <= first.goroutines*3/2+20 && now.descriptors <= first.descriptors*3/2+20 && now.heap <= first.heap*2+64<<20,
+				fmt.Sprintf("%s at first, %s now", first, now)
+		})
+		t.Logf("%s: %s at first, %s now", s.c.Name(i), first, now)
 	}
 	good := answered(t, short)
 	if failed := len(short) - len(good); float64(failed) > missed*float64(len(short)) {
