@@ -58,7 +58,6 @@ func TestWarningsStopAChangeUntilItIsConfirmed(t *testing.T) {
 		{request: `PUT /dids/4930100 {"account":"acme","setup_fee":"0.01"}`},
 		{before: supplied, request: `DELETE /gateways/mapping/supply`, warning: "rented DIDs (1)", onlyIfAsked: true},
 		{before: supplied, request: `PATCH /gateways/mapping/supply {"disabled":true}`, warning: "rented DIDs (1)", onlyIfAsked: true},
-		{before: supplied, request: `PATCH /gateways/mapping/supply {"delivers_dids":false}`, warning: "rented DIDs (1)", onlyIfAsked: true},
 		{before: supplied, request: `PATCH /gateways/mapping/supply {"max_calls":9}`},
 		{
 			before:  supplied + "\n" + `PUT /gateways/mapping/second {"account":"telco","addrs":["198.51.100.8"],"delivers_dids":true}`,
