@@ -12,11 +12,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"tandem/chaos/workload"
 	"tandem/cluster/wire"
 	"tandem/fsm"
 	"tandem/fsm/core"
 	"tandem/fsm/members"
+	"tandem/fsm/rating"
 )
 
 // A feature level is recorded once, when it is released. Afterwards, add its files to cmd/tidy/released_test.go.
@@ -51,8 +54,8 @@ func recordedLevels(t *testing.T) map[uint16]string {
 	return levels
 }
 
-// freezeReplays records the outputs of this version for the logs of the previous level, for all transcripts and for a
-// random transcript. TestEarlierReplays then names each new command or job that needs a transcript.
+// freezeReplays records the outputs of this version for the logs of the previous level, for all transcripts and for
+// random commands. TestEarlierReplays then names each new command or job that needs a transcript.
 //
 // The logs of level 1 are a selection from those that the tests of fsm, chaos, node/api and node/call have applied in that
 // release. They were chosen for the statements that they execute, and for their kinds of result, CDR and transfer.
@@ -73,7 +76,7 @@ func freezeReplays(t *testing.T, dir string) {
 	for rng, i := rand.New(rand.NewPCG(2026, uint64(fsm.Level))), 0; i < 2000; i++ {
 		random += draw(rng) + "\n"
 	}
-	logs = append(logs, transcriptLog(t, "random", random))
+	logs = append(logs, transcriptLog(t, "random", random), workloadLog(t), lateReportsLog(t))
 	for i := range logs {
 		if err := raiseLog(&logs[i]); err != nil {
 			t.Fatalf("log %s: %v", logs[i].Name, err)
@@ -84,15 +87,66 @@ func freezeReplays(t *testing.T, dir string) {
 
 // transcriptLog returns the log entries of a transcript.
 func transcriptLog(t *testing.T, name, text string) recordedLog {
+	return storyLog(t, name, func(p *story) {
+		for line := range strings.SplitSeq(text, "\n") {
+			if line != "" && line[0] != '#' && !strings.HasPrefix(line, answerIndent) {
+				p.run(line)
+			}
+		}
+	})
+}
+
+// workloadLog returns a log of random operations of operators, with calls between them.
+func workloadLog(t *testing.T) recordedLog {
+	return storyLog(t, "workload", func(p *story) {
+		g := workload.New(uint64(fsm.Level))
+		g.NoWorker, p.now, p.unchecked = true, core.Time(workload.Start().UnixMicro()), true
+		up := &members.NodeUp{Node: "n1", Incarnation: 1, Level: fsm.Level, Addresses: []members.ServiceAddress{{IP: "10.0.1.1"}}}
+		for _, body := range append([]core.Body{up}, g.Setup()...) {
+			p.apply(core.Command{Body: body})
+		}
+		for range 3000 {
+			g.CDRs, p.now = p.cdrs, p.now.Add(100*time.Millisecond)
+			for _, body := range g.Next(p.state) {
+				p.apply(core.Command{Body: body})
+			}
+		}
+	})
+}
+
+// lateReportsLog returns a log of calls about which nodes report after their end, and which are then rated again.
+func lateReportsLog(t *testing.T) recordedLog {
+	return storyLog(t, "late reports", func(p *story) {
+		p.setUp()
+		p.run("topup acme 1000")
+		for r, i := rand.New(rand.NewPCG(2027, uint64(fsm.Level))), 0; i < 100; i++ {
+			id := fmt.Sprint("c", i)
+			end := []string{"by=caller", "by=callee", "by=caller how=decision reason=reaped"}[i%3]
+			for _, line := range []string{"start " + id, "answer " + id, "+4s", "beat", "+3s", "end " + id + " " + end} {
+				p.run(line)
+			}
+			for _, late := range drawLateReports(r, []report{{call: id, body: p.last.Body}}) {
+				p.now = p.now.Add(time.Second)
+				p.apply(core.Command{Body: late.body})
+			}
+		}
+		x := &cell{story: p}
+		x.must("+1h\nprice std 49:0.06/1/1")
+		run := x.rerate(ofTable("std"))
+		x.order("ok", x.plan(rating.Selection{Reverses: run}))
+		x.order("ok", &rating.Steer{Run: run + 1})
+		x.order("ok", &rating.Steer{Run: run + 1, Resume: true})
+		x.order("ok", x.batch(10))
+	})
+}
+
+// storyLog returns the log entries that play writes.
+func storyLog(t *testing.T, name string, play func(*story)) recordedLog {
 	log, p := recordedLog{Name: fmt.Sprintf("%s of level %d", name, fsm.Level), HashKey: [16]byte{1}}, newStory(t)
 	p.tap = func(entry []byte) {
 		log.Entries = append(log.Entries, recordedEntry{Index: p.index + 1, Entry: entry, Skip: p.skip})
 	}
-	for line := range strings.SplitSeq(text, "\n") {
-		if line != "" && line[0] != '#' && !strings.HasPrefix(line, answerIndent) {
-			p.run(line)
-		}
-	}
+	play(p)
 	return log
 }
 

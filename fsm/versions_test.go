@@ -12,6 +12,7 @@ import (
 
 	"tandem/cluster/wire"
 	"tandem/fsm"
+	"tandem/fsm/access"
 	"tandem/fsm/checkout"
 	"tandem/fsm/core"
 	"tandem/fsm/ledger"
@@ -65,7 +66,7 @@ func snapshotBytes(t *testing.T, s *fsm.State) []byte {
 	return b.Bytes()
 }
 
-// All records with complete settings share one ID, except for a second account and a second list. The ID is numeric,
+// All records with complete settings share one ID, except for a few second records. The ID is numeric,
 // because a phone's ID must be a number.
 const filledID, filledCarrier = "7700", "7701"
 
@@ -122,8 +123,9 @@ func example(e *core.Entity, f *schema.Field) string {
 		"extension": "", "internal": "false", "advance_time": "7023s", "critical_balance": "10", "alarm_email": "e@example.com",
 		"DID last": "7709", "DID supplier": filledCarrier, "DID reserved_for": "", "DID gone": "false", "DID fallback_after": "20",
 		"DID gateway": "", "DID access_number": "", "DID forward": "", "fallback_gateway": "", "fallback_phone": "", "fallback_access_number": "",
-		"routing gateway dynamic": "false", // a dynamic gateway can have neither addresses nor a registration with its carrier
-		"user role":               "portal", "user custom_role": "", "reset_url": "https://example.com", "user password": "", "clear_at": "19", "report schedule report": "traffic",
+		"routing gateway dynamic": "false",                                                                                                      // a dynamic gateway can have neither addresses nor a registration with its carrier
+		"host_key":                "", "routing gateway url": "", "receives_copies": "false", "plain_copies": "false", "copy_to": filledCarrier, // see freezeVersion
+		"user role": "portal", "user custom_role": "", "reset_url": "https://example.com", "user password": "", "clear_at": "19", "report schedule report": "traffic",
 	}
 	for _, name := range []string{e.Name() + " " + f.Name, f.Name} {
 		if text, ok := special[name]; ok {
@@ -160,6 +162,9 @@ func freezeVersion(t *testing.T, dir string) {
 	must(&fsm.Put{Record: new(account(filledCarrier, ledger.Carrier))})
 	must(&fsm.Put{Record: new(token())})
 	must(&fsm.Put{Record: &lists.NumberList{Name: filledCarrier, Numbers: []string{"4420"}}})
+	// These settings exclude most others, so second records have them.
+	p.must("set routing-gateway " + filledCarrier + " account=" + filledCarrier + " url=wss://agent.example/media receives_copies=true")
+	p.must("set channel " + filledCarrier + " url=sftp://files.example/cdrs username=us password=sealed host_key=SHA256:" + strings.Repeat("A", 43))
 	for _, e := range fsm.Entities() {
 		r := e.New(filledID)
 		if e.Kind == core.SubjectExchangeRate {
@@ -171,6 +176,9 @@ func freezeVersion(t *testing.T, dir string) {
 			if err := f.Parse(example(&e, f)); err != nil {
 				t.Errorf("%s, %s: %v: teach example what fits", e.Name(), f.Name, err)
 			}
+		}
+		for _, f := range access.Misplaced(&e, r) {
+			f.Reset()
 		}
 		if key, ok := r.(*stir.SigningKey); ok {
 			key.Key = "sealed" // a secret cannot be parsed from text
