@@ -157,8 +157,8 @@ func settingsWarnings(st *fsm.State, who *requester, put *fsm.Put) []warning {
 }
 
 func supplyWarnings(st *fsm.State, old, next core.Record) []warning {
-	if count := st.DIDs.CutOff(old, next); count > 0 {
-		return warn("no other trunk delivers the calls to some rented DIDs (%d), so these calls will be rejected", count)
+	if st.DIDs.CutOff(old, next) > 0 { // a reseller must not learn their number
+		return warn("no other trunk delivers the calls to some rented DIDs, so these calls may be rejected")
 	}
 	return nil
 }

@@ -56,8 +56,8 @@ func TestWarningsStopAChangeUntilItIsConfirmed(t *testing.T) {
 		{before: `PUT /access-numbers/4930100 {"service":"echo"}`, request: `PUT /dids/4930100 {"account":"acme"}`, warning: "no caller", onlyIfAsked: true},
 		{request: `PUT /dids/4930100 {"account":"acme","setup_fee":"900000"}`, warning: "cannot pay", onlyIfAsked: true},
 		{request: `PUT /dids/4930100 {"account":"acme","setup_fee":"0.01"}`},
-		{before: supplied, request: `DELETE /gateways/mapping/supply`, warning: "rented DIDs (1)", onlyIfAsked: true},
-		{before: supplied, request: `PATCH /gateways/mapping/supply {"disabled":true}`, warning: "rented DIDs (1)", onlyIfAsked: true},
+		{before: supplied, request: `DELETE /gateways/mapping/supply`, warning: "rented DIDs", onlyIfAsked: true},
+		{before: supplied, request: `PATCH /gateways/mapping/supply {"disabled":true}`, warning: "rented DIDs", onlyIfAsked: true},
 		{before: supplied, request: `PATCH /gateways/mapping/supply {"max_calls":9}`},
 		{
 			before:  supplied + "\n" + `PUT /gateways/mapping/second {"account":"telco","addrs":["198.51.100.8"],"delivers_dids":true}`,

@@ -128,6 +128,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		{"invoice_series.jsonl", `INV-2027-`, `RE-2027-`, `line 1: key.prefix: the seller's letterhead gives the prefixes "INV-2027-" and`},
 		{"invoice_series.jsonl", `INV-2027-`, `INV-2027`, `line 1: key.prefix: `},
 		{"letterheads.jsonl", `INV-{year}-`, `RE-{year}-`, `invoice_series.jsonl, line 1: key.prefix: `},
+		{"history/cdrs.jsonl", `"account"`, `"seq": 500001, "account"`, `history/cdrs.jsonl, line 1: seq: must be 1`},
 		{"acounts.jsonl", ``, `{}`, `acounts.jsonl is not a file of an export`},
 		{"phones.jsonl", ``, `{}`, `phones.jsonl cannot be written by hand`},
 		{"manifest.json", `1`, `0`, `manifest.json: format: must be 1`},

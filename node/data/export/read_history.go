@@ -191,6 +191,9 @@ func (r *reader) readHistoryLines(to rowSink) error {
 	var link core.Hash
 	hasher := table.NewHasher(r.head.HashKey)
 	err := readLines(r, history.CDRs, func(q *sequence, c *cdrs.CDR) error {
+		if r.files.ByHand() && q.last == 0 && c.Seq > 1 {
+			return at("seq", errors.New("must be 1 or left out, because the cluster would miss the earlier CDRs"))
+		}
 		if c.At == 0 {
 			if c.At = cmp.Or(c.Ended, c.Started); c.At <= 0 || c.At > q.latest {
 				return at("ended", errors.New("is required, and must not be in the future"))

@@ -23,13 +23,14 @@ export class Steps {
 
   /** rehearse tries several steps in a dry run, so that their errors and questions come before the first change. */
   async rehearse(make: (steps: Steps) => Promise<unknown>) {
-    if ((await this.plan(make)).length < 2) return;
+    // A step that has failed may still have been applied, and only the real request has the key that finds out.
+    if ([...this.state.values()].some((step) => !step.done) || (await this.plan(make)).length < 2) return;
     const copy = await ask<{ id: string }>("POST", "/dry-runs", { timeout: transferTimeout }).catch(() => undefined);
     if (!copy) return; // the node is busy with another dry run, so each real step asks for itself
     const trial = new Steps();
     trial.state = structuredClone(this.state);
     trial.copy = `/dry-runs/${copy.id}`;
-    await make(trial).finally(() => ask("DELETE", trial.copy!).catch(() => {})); // it also ends by itself
+    await make(trial).finally(() => ask("DELETE", trial.copy!).catch(() => {})); // an idle dry run also ends
     if (trial.warnings.length) await acceptWarnings(trial.warnings);
     this.warnings = trial.warnings;
   }
