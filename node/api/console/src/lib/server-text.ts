@@ -32,12 +32,16 @@ function translate(text: string): string {
     if (values) return translation.replace(/\{(\d)\}/g, (_, i) => translate(values[Number(i) + 1]));
   }
   // The gateways that a call has skipped, as in ": a (is disabled), b (is closed)".
-  if (/^: \S+ \(.*\)$/.test(text)) return text.replace(/(?<=\S \()(?:[^()]|\([^()]*\))*(?=\))/g, translate);
+  if (/^: \S+ \(.*\)$/.test(text)) return text.replace(/(?<=\S \()(?:[^()]|\([^()]*\))*(?=\))/g, translateReason);
   const [, kind, name] = /^([A-Za-z ]+) ("[^"]*")$/.exec(text) ?? []; // an object, such as routing gateway "telco"
   if (kind && /[^ -~]/.test(label(kind))) return `${label(kind)} ${name}`;
   // An error often starts with the value that it is about, or with its context, as in "currency: is required".
   return text.replace(/^("(?:[^"\\]|\\.)*" |.*?: )(.+)/, (_, context, cause) => context + translate(cause));
 }
+
+/** translateReason also translates a single word, which cannot be a name here. */
+export const translateReason = (text: string) =>
+  text.includes(" ") || !/[^ -~]/.test(label(text)) ? translate(text) : label(text);
 
 /** networkErrors rewords the errors of Go's network code, which the server passes on. */
 const networkErrors = (): [RegExp, string][] => [

@@ -4,7 +4,7 @@ import { ask } from "../lib/api";
 import { useLoad } from "../lib/data";
 import { command, curl } from "../lib/export";
 import { go, to, useRoute } from "../lib/route";
-import { serverText } from "../lib/server-text";
+import { serverText, translateReason } from "../lib/server-text";
 import { may } from "../lib/session";
 import { codecs, duration, label, money, protocolName, t } from "../lib/text";
 import type { Call, Candidate, CDR, Simulation } from "../lib/types";
@@ -339,7 +339,8 @@ function Routes({ of: s }: { of: Simulated }) {
       )}
       {s.skipped.map((k) => (
         <p>
-          <Ref path="/gateways/routing" id={k.gateway} /> <small>{t("skipped: {0}", serverText(k.reason))}</small>
+          <Ref path="/gateways/routing" id={k.gateway} />{" "}
+          <small>{t("skipped: {0}", serverText(translateReason(k.reason)))}</small>
         </p>
       ))}
     </>
